@@ -1,8 +1,10 @@
 package cluster_test
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -48,7 +50,7 @@ func (r *rig) wantShort(names ...string) {
 	})
 }
 
-// While any node has no free space, every leader refuses commands that grow the state, and no
+// While any node has no free space, every leader refuses commands that grow the state, locks last, and no
 // others, through any node. Afterwards they work again. Promise S5
 func TestNoSpace(t *testing.T) {
 	testtier.Slow(t)
@@ -62,10 +64,29 @@ func TestNoSpace(t *testing.T) {
 		t.Fatal(err)
 	}
 
+	lock := func() *logv1.Command {
+		return &logv1.Command{NamespaceId: namespace, Body: &logv1.Command_AcquireMutex{AcquireMutex: &logv1.AcquireMutex{Name: "m", LeaseId: 7}}}
+	}
+
 	for _, name := range []string{"a", "b", "c"} {
 		free[name].Store(least - 1)
 		r.wantShort(name)
 		for _, n := range r.nodes {
+			if _, err := n.Propose(within(t), shard, putCommand("k", "short")); !errors.Is(err, api.ErrNoSpace) {
+				t.Errorf("%s is short, a put through %s: %v", name, n.Config.Name, err)
+			}
+			if _, err := n.Propose(within(t), shard, lock()); err != nil {
+				t.Errorf("%s has space for locks, a lock through %s: %v", name, n.Config.Name, err)
+			}
+		}
+		free[name].Store(least / 2)
+		for _, n := range r.nodes {
+			testkit.Eventually(t, patience, func(ctx context.Context) error {
+				if _, err := n.Propose(ctx, shard, lock()); !errors.Is(err, api.ErrNoSpace) {
+					return fmt.Errorf("a lock through %s: %w", n.Config.Name, cmp.Or(err, errors.New("admitted")))
+				}
+				return nil
+			})
 			for _, cmd := range growing() {
 				if _, err := n.Propose(within(t), shard, cmd); !errors.Is(err, api.ErrNoSpace) {
 					t.Errorf("%s is short, %T through %s: %v", name, cmd.GetBody(), n.Config.Name, err)

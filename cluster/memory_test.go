@@ -52,6 +52,7 @@ func TestMemoryLimit(t *testing.T) {
 	limited := &logv1.Command{Body: &logv1.Command_SetQueuePolicy{SetQueuePolicy: &logv1.SetQueuePolicy{Queue: "q", MaxRunning: new(int64(1))}}}
 	pause := &logv1.Command{Body: &logv1.Command_PauseQueue{PauseQueue: &logv1.PauseQueue{Queue: "q"}}}
 	resume := &logv1.Command{Body: &logv1.Command_ResumeQueue{ResumeQueue: &logv1.ResumeQueue{Queue: "q"}}}
+	must(limited) // creates the queue
 	must(grant(7))
 	must(grant(9))
 	leased := &logv1.Txn{}

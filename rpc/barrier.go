@@ -43,11 +43,11 @@ func planEnterBarrier(req *conclavev1.EnterBarrierRequest) (out change[*conclave
 		WaitMs: wait, Card: translate.LogCard(req.GetCard()),
 	}}}
 	out.respond = func(result *logv1.Result) *conclavev1.EnterBarrierResponse {
-		return &conclavev1.EnterBarrierResponse{Round: result.GetEnterBarrier().GetRound()}
+		return &conclavev1.EnterBarrierResponse{Round: result.GetEnterBarrier().GetRound(), Lost: result.GetLost()}
 	}
 	out.ticket = func(result *logv1.Result) int64 { return result.GetEnterBarrier().GetTicket() }
-	out.granted = func(_ *logv1.Result, end *queryv1.TicketEvent) *conclavev1.EnterBarrierResponse {
-		return &conclavev1.EnterBarrierResponse{Round: end.GetToken()}
+	out.granted = func(result *logv1.Result, end *queryv1.TicketEvent) *conclavev1.EnterBarrierResponse {
+		return &conclavev1.EnterBarrierResponse{Round: end.GetToken(), Lost: result.GetLost()}
 	}
 	return out, err
 }

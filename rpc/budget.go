@@ -35,7 +35,7 @@ var holderCalls = []string{
 	procedures.Resign.Path, procedures.ExtendClaim.Path, procedures.AckJob.Path, procedures.NackJob.Path, procedures.BuryJob.Path,
 	procedures.LeaveGroup.Path, procedures.YieldPartitions.Path, procedures.UpdateInstance.Path, procedures.DeregisterInstance.Path,
 	procedures.CancelAcquire.Path, procedures.CancelLocks.Path, procedures.CancelCampaign.Path, procedures.CancelClaim.Path,
-	procedures.CancelAwait.Path, procedures.CancelBarrier.Path, procedures.CancelRate.Path,
+	procedures.CancelAwait.Path, procedures.CancelBarrier.Path, procedures.CancelRate.Path, procedures.CancelRequest.Path,
 }
 
 // holds reports whether a call is one of holderCalls, or a transaction like them.

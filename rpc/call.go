@@ -74,7 +74,7 @@ type mutation interface {
 func validated(req mutation, look func(c *check)) error {
 	var c check
 	c.namespace(req.GetNamespace())
-	c.requestID(req.GetRequestId())
+	c.requestID("request_id", req.GetRequestId())
 	look(&c)
 	return c.done()
 }

@@ -94,9 +94,10 @@ func planAwaitCounter(req *conclavev1.AwaitCounterRequest) (out change[*conclave
 		c.lease("lease_id", req.GetLeaseId())
 		c.wait(req.GetWait(), req.GetWaitForever())
 		c.card(req.GetCard())
+		c.separate(req)
 	})
 	await := &logv1.AwaitCounter{
-		Name: req.GetName(), AtLeast: req.GetAtLeast(), LeaseId: req.GetLeaseId(),
+		Name: req.GetName(), AtLeast: req.GetAtLeast(), LeaseId: req.GetLeaseId(), Separate: req.GetSeparate(),
 		WaitMs: translate.WaitMillis(req.GetWait(), req.GetWaitForever()), Card: translate.LogCard(req.GetCard()),
 	}
 	out.of, out.command = req, &logv1.Command{Body: &logv1.Command_AwaitCounter{AwaitCounter: await}}

@@ -16,21 +16,22 @@ func planAcquireLocks(req *conclavev1.AcquireLocksRequest) (out change[*conclave
 	acquire := &logv1.AcquireLocks{
 		Parts:       translate.Each(req.GetParts(), translate.LogLockPart),
 		LeaseId:     req.GetLeaseId(),
-		Ask:         req.GetAsk(),
+		Ask:         askOf(req),
 		WaitMs:      translate.WaitMillis(req.GetWait(), req.GetWaitForever()),
 		LockDelayMs: translate.Millis(req.GetLockDelay()),
 		Card:        translate.LogCard(req.GetCard()),
 		Keeps:       translate.Each(req.GetKeeps(), translate.LogHoldRef),
+		Separate:    req.GetSeparate(),
 	}
 	out.of, out.command = req, &logv1.Command{Body: &logv1.Command_AcquireLocks{AcquireLocks: acquire}}
 	out.respond = func(result *logv1.Result) *conclavev1.AcquireLocksResponse {
 		first := result.GetAcquireLocks()
-		return &conclavev1.AcquireLocksResponse{Token: first.GetToken(), Slots: first.GetSlots()}
+		return &conclavev1.AcquireLocksResponse{Token: first.GetToken(), Slots: first.GetSlots(), Lost: result.GetLost()}
 	}
 	out.ticket = func(result *logv1.Result) int64 { return result.GetAcquireLocks().GetTicket() }
 	out.granted = func(result *logv1.Result, grant *queryv1.TicketEvent) *conclavev1.AcquireLocksResponse {
 		return &conclavev1.AcquireLocksResponse{
-			Token: grant.GetToken(), Slots: grant.GetSlots(), Ticket: result.GetAcquireLocks().GetTicket(),
+			Token: grant.GetToken(), Slots: grant.GetSlots(), Ticket: result.GetAcquireLocks().GetTicket(), Lost: result.GetLost(),
 		}
 	}
 	return out, nil
@@ -67,19 +68,20 @@ func planChangeLock(req *conclavev1.ChangeLockRequest) (out change[*conclavev1.C
 		return out, err
 	}
 	change := &logv1.ChangeLock{
-		Hold:   translate.LogHoldRef(req.GetHold()),
-		Alone:  req.GetAlone(),
-		WaitMs: translate.WaitMillis(req.GetWait(), req.GetWaitForever()),
-		Ask:    req.GetAsk(),
-		Keeps:  translate.Each(req.GetKeeps(), translate.LogHoldRef),
+		Hold:     translate.LogHoldRef(req.GetHold()),
+		Alone:    req.GetAlone(),
+		WaitMs:   translate.WaitMillis(req.GetWait(), req.GetWaitForever()),
+		Ask:      askOf(req),
+		Keeps:    translate.Each(req.GetKeeps(), translate.LogHoldRef),
+		Separate: req.GetSeparate(),
 	}
 	out.of, out.command = req, &logv1.Command{Body: &logv1.Command_ChangeLock{ChangeLock: change}}
 	out.respond = func(result *logv1.Result) *conclavev1.ChangeLockResponse {
-		return &conclavev1.ChangeLockResponse{Token: result.GetChangeLock().GetToken()}
+		return &conclavev1.ChangeLockResponse{Token: result.GetChangeLock().GetToken(), Lost: result.GetLost()}
 	}
 	out.ticket = func(result *logv1.Result) int64 { return result.GetChangeLock().GetTicket() }
-	out.granted = func(_ *logv1.Result, grant *queryv1.TicketEvent) *conclavev1.ChangeLockResponse {
-		return &conclavev1.ChangeLockResponse{Token: grant.GetToken()}
+	out.granted = func(result *logv1.Result, grant *queryv1.TicketEvent) *conclavev1.ChangeLockResponse {
+		return &conclavev1.ChangeLockResponse{Token: grant.GetToken(), Lost: result.GetLost()}
 	}
 	return out, nil
 }

@@ -116,19 +116,19 @@ func (c *check) namespaceName(field, name string) {
 	}
 }
 
-func (c *check) requestID(id *conclavev1.RequestId) {
+func (c *check) requestID(field string, id *conclavev1.RequestId) {
 	if id == nil {
 		return
 	}
 	if n := len(id.GetClient()); n < 1 || n > maxClientBytes {
-		c.invalid("request_id.client", "must have 1 to %d bytes, not %d", maxClientBytes, n)
+		c.invalid(field+".client", "must have 1 to %d bytes, not %d", maxClientBytes, n)
 	}
-	c.printable("request_id.client", id.GetClient())
+	c.printable(field+".client", id.GetClient())
 	if id.GetSequence() < 1 {
-		c.invalid("request_id.sequence", "must be 1 or more; number requests from 1")
+		c.invalid(field+".sequence", "must be 1 or more; number requests from 1")
 	}
 	if id.GetDoneBelow() > id.GetSequence() {
-		c.invalid("request_id.done_below", "must be at most the sequence %d, not %d", id.GetSequence(), id.GetDoneBelow())
+		c.invalid(field+".done_below", "must be at most the sequence %d, not %d", id.GetSequence(), id.GetDoneBelow())
 	}
 }
 

@@ -38,7 +38,8 @@ func (c *check) acquireLocks(req *conclavev1.AcquireLocksRequest) {
 		})
 	}
 	c.lease("lease_id", req.GetLeaseId())
-	c.ask(req.GetAsk())
+	c.separate(req)
+	c.ask(askOf(req))
 	c.wait(req.GetWait(), req.GetWaitForever())
 	c.duration("lock_delay", req.GetLockDelay(), 0, maxLockDelay)
 	c.card(req.GetCard())
@@ -85,8 +86,9 @@ func (c *check) changeLock(req *conclavev1.ChangeLockRequest) {
 	c.within("hold.", func() { c.hold(req.GetHold()) })
 	c.wait(req.GetWait(), req.GetWaitForever())
 	if req.GetWait() != nil || req.GetWaitForever() {
-		c.ask(req.GetAsk())
+		c.ask(askOf(req))
 	}
+	c.separate(req)
 	c.keeps(req.GetKeeps())
 }
 

@@ -19,6 +19,7 @@ func (c *check) acquireMutex(req *conclavev1.AcquireMutexRequest) {
 	c.duration("lock_delay", req.GetLockDelay(), 0, maxLockDelay)
 	c.card(req.GetCard())
 	c.keeps(req.GetKeeps())
+	c.separate(req)
 }
 
 func (c *check) campaign(req *conclavev1.CampaignRequest) {
@@ -28,6 +29,7 @@ func (c *check) campaign(req *conclavev1.CampaignRequest) {
 	c.priority(req.GetPriority())
 	c.wait(req.GetWait(), req.GetWaitForever())
 	c.card(req.GetCard())
+	c.separate(req)
 }
 
 func (c *check) priority(priority int32) {

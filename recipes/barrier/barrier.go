@@ -90,9 +90,7 @@ func LeaveBarrier(tx core.Tx, cmd *logv1.LeaveBarrier) (*logv1.LeaveBarrierResul
 		return nil, core.Refuse(logv1.Reason_REASON_NOT_HELD, "the session is not in this round of the barrier")
 	}
 	if cmd.GetLost() {
-		if !b.replace(tx, r, party.GetCard()) {
-			b.lose(tx, r, party.GetCard(), "gave up")
-		}
+		b.giveUp(tx, r, party)
 		return &logv1.LeaveBarrierResult{}, nil
 	}
 	r.Inside--
@@ -105,6 +103,13 @@ func LeaveBarrier(tx core.Tx, cmd *logv1.LeaveBarrier) (*logv1.LeaveBarrierResul
 	return &logv1.LeaveBarrierResult{Ticket: waitLeaving.Join(tx, name, r.GetRound(), &storagev1.PlaceRecord{
 		LeaseId: leaseID, Card: party.GetCard(), UntilMs: core.WaitUntil(tx, cmd.GetWaitMs()),
 	})}, nil
+}
+
+// giveUp counts a dismissed party as lost, unless a waiter replaces it.
+func (b *barrier) giveUp(tx core.Tx, r *storagev1.BarrierRound, party *storagev1.BarrierPartyRecord) {
+	if !b.replace(tx, r, party.GetCard()) {
+		b.lose(tx, r, party.GetCard(), "gave up")
+	}
 }
 
 // CancelBarrier ends a wait to enter, which loses the party, or to leave.

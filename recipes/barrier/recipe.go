@@ -29,7 +29,7 @@ var Recipe = &core.Recipe{
 	},
 	Grants: thing, HeldToken: heldToken,
 	ExplainLoss: func(_ core.Reader, lost *queryv1.LostGrant, _ int64) { lost.Cause = "broken" }, // a break leaves no record
-	Releases:    releases, Cancels: cancels,
+	Requests:    requests, Releases: releases, Cancels: cancels,
 	Renewed: confirmParty,
 }
 

@@ -29,6 +29,8 @@ type Recipe struct {
 	// Guard checks a transaction's guard (promise R3). known is false for the guards of other recipes.
 	Guard func(r Reader, guard *logv1.Guard) (refusal *logv1.Refusal, known bool)
 
+	// Requests describes its commands that may wait.
+	Requests *RequestType
 	// Releases reports whether a command only ends current grants of sessions for which owns is true.
 	Releases func(r Reader, cmd *logv1.Command, owns func(leaseID int64) bool) bool
 	// Cancels returns the session whose wait a command cancels, and whether the session has that wait or
@@ -61,6 +63,7 @@ type Catalog struct {
 	timers [256]*TimerType
 	waits  [256]*WaitType
 	// These hooks run for frequent commands, so they are not looked up in All.
+	cancelable     []*Recipe
 	shorten        []func(*logv1.Command, *logv1.Result) func()
 	completeTicket []func(Reader, *storagev1.TicketRecord, *queryv1.TicketEvent)
 }
@@ -78,6 +81,9 @@ func NewCatalog(recipes ...*Recipe) *Catalog {
 		}
 		for i, t := range recipe.Waits {
 			declare(&c.waits[t.Kind], &recipe.Waits[i], byte(t.Kind))
+		}
+		if recipe.Requests != nil {
+			c.cancelable = append(c.cancelable, recipe)
 		}
 		if recipe.Shorten != nil {
 			c.shorten = append(c.shorten, recipe.Shorten)

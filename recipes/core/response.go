@@ -30,8 +30,8 @@ func Once(tx Tx, cmd *logv1.Command, apply func() *logv1.Result) *logv1.Result {
 	if id == nil {
 		return apply()
 	}
-	if id.GetClient() == "" || strings.IndexByte(id.GetClient(), 0) >= 0 || id.GetSequence() == 0 {
-		return RefusedResult(tx, logv1.Reason_REASON_INVALID_ARGUMENT, "a request id needs a client name and a sequence above 0")
+	if refusal := checkRequestID(id.GetClient(), id.GetSequence()); refusal != nil {
+		return &logv1.Result{Refusal: refusal, Revision: int64(tx.Revision())}
 	}
 	c := openDedupeClient(tx, id.GetClient())
 	if refusal := c.checkUser(); refusal != nil {
@@ -50,15 +50,28 @@ func Once(tx Tx, cmd *logv1.Command, apply func() *logv1.Result) *logv1.Result {
 		if Since(tx, format12) {
 			asked = fingerprintOf(cmd) // before a rule can change the command
 		}
+		var subject *logv1.Subject
+		if Since(tx, Format18) {
+			subject = subjectOf(tx, cmd)
+		}
 		result = apply()
-		result.Fingerprint = asked
+		if result.Fingerprint = asked; result.Refusal == nil {
+			result.Subject = subject
+		}
 		if result.GetRefusal().GetReason() != logv1.Reason_REASON_NO_SPACE { // a client in doubt resends until that ends
 			c.keepShort(cmd, result, tx.Recipes().shorten)
 		}
-		result.Fingerprint = 0
+		result.Fingerprint, result.Subject = 0, nil
 	}
 	c.save()
 	return result
+}
+
+func checkRequestID(client string, sequence uint64) *logv1.Refusal {
+	if client == "" || strings.IndexByte(client, 0) >= 0 || sequence == 0 {
+		return Refuse(logv1.Reason_REASON_INVALID_ARGUMENT, "a request id needs a client name and a sequence above 0")
+	}
+	return nil
 }
 
 // keepShort stores a result without the parts that the recipes can read again.
@@ -75,18 +88,28 @@ func (c *dedupeClient) keepShort(cmd *logv1.Command, result *logv1.Result, short
 
 // recall returns the answer to a request that must not be applied, nil if it must.
 func (c *dedupeClient) recall(cmd *logv1.Command, sequence uint64) *logv1.Result {
-	if sequence < c.DoneBelow {
-		return RefusedResult(c.tx, logv1.Reason_REASON_STALE_REQUEST, fmt.Sprintf(
-			"the client has said that it has the answers below sequence %d", c.DoneBelow))
-	}
-	if stored := c.find(sequence); stored != nil {
+	stored, refusal := c.lookUp(sequence)
+	if stored != nil {
 		return replay(c.tx, cmd, stored)
 	}
-	if c.Stored >= dedupeMaxResults || c.StoredBytes >= dedupeMaxBytes {
-		return RefusedResult(c.tx, logv1.Reason_REASON_TOO_MANY,
-			"too many answers are kept for this client; it has to say which ones it has")
+	if refusal != nil {
+		return &logv1.Result{Refusal: refusal, Revision: int64(c.tx.Revision())}
 	}
 	return nil
+}
+
+// lookUp returns the encoded result of a sequence. If there is none, it returns a rejection unless one can be stored.
+func (c *dedupeClient) lookUp(sequence uint64) ([]byte, *logv1.Refusal) {
+	if sequence < c.DoneBelow {
+		return nil, Refuse(logv1.Reason_REASON_STALE_REQUEST, "the client has said that it has the answers below sequence %d", c.DoneBelow)
+	}
+	if stored := c.find(sequence); stored != nil {
+		return stored, nil
+	}
+	if c.Stored >= dedupeMaxResults || c.StoredBytes >= dedupeMaxBytes {
+		return nil, Refuse(logv1.Reason_REASON_TOO_MANY, "too many answers are kept for this client; it has to say which ones it has")
+	}
+	return nil, nil
 }
 
 // FindRequest reports whether Once would answer a request ID without applying its command.
@@ -113,7 +136,7 @@ func StoredResult(r Reader, cmd *logv1.Command) *logv1.Result {
 	return nil
 }
 
-// expireDedupeClient removes a client that sent no request for an hour.
+// expireDedupeClient removes a client that sent no request for an hour, and has none that is open.
 func expireDedupeClient(tx Tx, timer DueTimer) (work int) {
 	c := openDedupeClient(tx, ReadName(timer.Columns))
 	work = 1 + int(c.Stored)/RecordsPerUnit
@@ -121,6 +144,8 @@ func expireDedupeClient(tx Tx, timer DueTimer) (work int) {
 	case !c.known:
 	case idleAt > tx.Clock():
 		SetColdTimer(tx, idleAt, timerDedupeClient, NameColumn(c.name))
+	case c.hasOpenRequest(): // only results from format 18 have a subject
+		SetColdTimer(tx, tx.Clock()+dedupeIdle, timerDedupeClient, NameColumn(c.name))
 	default:
 		c.drop()
 	}
@@ -137,11 +162,7 @@ func RefusedResult(r Reader, reason logv1.Reason, detail string) *logv1.Result {
 
 // replay decodes a kept result and lets the recipes complete it.
 func replay(r Reader, cmd *logv1.Command, stored []byte) *logv1.Result {
-	result := &logv1.Result{}
-	if err := result.UnmarshalVT(stored); err != nil {
-		panic(fmt.Sprintf("recipes: kept result of request %d of %q does not decode: %v",
-			cmd.GetRequestId().GetSequence(), cmd.GetRequestId().GetClient(), err))
-	}
+	result := decodeResult(cmd.GetRequestId().GetClient(), cmd.GetRequestId().GetSequence(), stored)
 	if !answers(result, cmd) {
 		return RefusedResult(r, logv1.Reason_REASON_INVALID_ARGUMENT,
 			"this request id was used for a request of another kind; number new requests upwards")
@@ -150,11 +171,20 @@ func replay(r Reader, cmd *logv1.Command, stored []byte) *logv1.Result {
 		return RefusedResult(r, logv1.Reason_REASON_INVALID_ARGUMENT,
 			"this request ID was used for a different request; use a new sequence for each request")
 	}
-	result.Replayed, result.Fingerprint = true, 0
+	_, result.Lost = standing(r, result)
+	result.Replayed, result.Fingerprint, result.Subject = true, 0, nil
 	for _, recipe := range r.Recipes().All {
 		if recipe.Replay != nil {
 			recipe.Replay(r, cmd, result)
 		}
+	}
+	return result
+}
+
+func decodeResult(client string, sequence uint64, stored []byte) *logv1.Result {
+	result := &logv1.Result{}
+	if err := result.UnmarshalVT(stored); err != nil {
+		panic(fmt.Sprintf("recipes: kept result of request %d of %q does not decode: %v", sequence, client, err))
 	}
 	return result
 }

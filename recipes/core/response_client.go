@@ -61,6 +61,10 @@ func (c *dedupeClient) groupKey(sequence uint64) []byte {
 	return dedupeGroupKey(c.tx, c.name, sequence)
 }
 
+func (c *dedupeClient) resultsPrefix() []byte {
+	return keys.Name(keys.Prefix(c.tx.Namespace(), keys.DedupeResults), c.name)
+}
+
 func dedupeLargeKey(r Reader, client string, sequence uint64) []byte {
 	return keys.U64(keys.Name(keys.Prefix(r.Namespace(), keys.DedupeLarge), client), sequence)
 }
@@ -104,6 +108,11 @@ func (c *dedupeClient) keep(sequence uint64, result *logv1.Result) {
 	c.tx.Set(c.group.key, record)
 }
 
+// remove removes the result that find has found, so that keep can replace it.
+func (c *dedupeClient) remove(sequence uint64) {
+	c.group.record = c.without(c.group.key, c.group.record, func(s uint64) bool { return s == sequence })
+}
+
 // forget removes the results below a sequence, except those that share a record with
 // later results.
 func (c *dedupeClient) forget(below uint64) {
@@ -131,7 +140,7 @@ func (c *dedupeClient) forget(below uint64) {
 
 // drop removes the client.
 func (c *dedupeClient) drop() {
-	c.dropRange(c.DoneBelow, keys.After(keys.Name(keys.Prefix(c.tx.Namespace(), keys.DedupeResults), c.name)))
+	c.dropRange(c.DoneBelow, keys.After(c.resultsPrefix()))
 	c.tx.Delete(c.key)
 }
 
@@ -160,16 +169,21 @@ func (c *dedupeClient) dropGroup(key, record []byte) {
 
 // tidy returns a record without its stale results.
 func (c *dedupeClient) tidy(key, record []byte) []byte {
-	first := firstSequence(key)
-	if first >= c.DoneBelow {
+	if firstSequence(key) >= c.DoneBelow {
 		return record
 	}
+	return c.without(key, record, func(sequence uint64) bool { return sequence < c.DoneBelow })
+}
+
+// without returns a record without the results of some sequences.
+func (c *dedupeClient) without(key, record []byte, unwanted func(sequence uint64) bool) []byte {
+	first := firstSequence(key)
 	tidied := make([]byte, 0, len(record))
 	for rest := record; len(rest) > 0; {
 		from := rest
 		var kept keptResult
 		kept, rest = nextKept(rest)
-		if first+kept.slot < c.DoneBelow {
+		if unwanted(first + kept.slot) {
 			c.dropped(key, kept)
 			continue
 		}

@@ -178,8 +178,8 @@ func (l WaitQueue[W]) Scan(r Reader, name string, visit func(*Queued[W]) bool) {
 	})
 }
 
-// TicketsOf returns a session's tickets in the queue of a name.
-func (l WaitQueue[W]) TicketsOf(r Reader, name string, leaseID int64) []int64 {
+// TicketsOf returns a session's first tickets in the queue of a name.
+func (l WaitQueue[W]) TicketsOf(r Reader, name string, leaseID int64, limit int) []int64 {
 	var tickets []int64
 	prefix := OwnedKey(r, leaseID, l.Wait, NameColumn(name))
 	r.Scan(prefix, keys.After(prefix), func(key, _ []byte) bool {
@@ -188,15 +188,14 @@ func (l WaitQueue[W]) TicketsOf(r Reader, name string, leaseID int64) []int64 {
 			panic(fmt.Sprintf("recipes: wait %x: %v", key, err))
 		}
 		tickets = append(tickets, ticket)
-		return true
+		return len(tickets) < limit
 	})
 	return tickets
 }
 
-// TicketOf returns a session's ticket in the queue of a name, 0 if it does not wait. It
-// is for queues in which each session has at most one waiter.
+// TicketOf returns a session's first ticket in the queue of a name, 0 if it does not wait.
 func (l WaitQueue[W]) TicketOf(r Reader, name string, leaseID int64) int64 {
-	if tickets := l.TicketsOf(r, name, leaseID); len(tickets) > 0 {
+	if tickets := l.TicketsOf(r, name, leaseID, 1); len(tickets) > 0 {
 		return tickets[0]
 	}
 	return 0

@@ -143,8 +143,10 @@ func AwaitCounter(tx core.Tx, cmd *logv1.AwaitCounter) (*logv1.AwaitCounterResul
 	if cmd.GetWaitMs() == 0 {
 		return nil, c.refuse(logv1.Reason_REASON_OUT_OF_BOUNDS, "the counter is at %d, below %d", c.GetValue(), cmd.GetAtLeast())
 	}
-	if ticket := waitCounter.TicketOf(tx, name, leaseID, cmd.GetAtLeast()); ticket != 0 {
-		return nil, &logv1.Refusal{Reason: logv1.Reason_REASON_ALREADY_WAITING, Token: ticket}
+	if !cmd.GetSeparate() {
+		if ticket := waitCounter.TicketOf(tx, name, leaseID, cmd.GetAtLeast()); ticket != 0 {
+			return nil, &logv1.Refusal{Reason: logv1.Reason_REASON_ALREADY_WAITING, Token: ticket}
+		}
 	}
 	ticket := waitCounter.Join(tx, name, cmd.GetAtLeast(), &storagev1.PlaceRecord{
 		LeaseId: leaseID, Card: core.SessionCard(tx, leaseID, cmd.GetCard()), UntilMs: core.WaitUntil(tx, cmd.GetWaitMs()),

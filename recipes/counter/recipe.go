@@ -10,9 +10,26 @@ const waitCounter core.WaitKind = 1
 
 // Recipe describes the counter to package core.
 var Recipe = &core.Recipe{
-	Waits:   []core.WaitType{{Kind: waitCounter, Thing: logv1.Thing_THING_COUNTER, Called: "counter"}},
-	Cancels: cancels,
+	Waits:    []core.WaitType{{Kind: waitCounter, Thing: logv1.Thing_THING_COUNTER, Called: "counter"}},
+	Requests: requests, Cancels: cancels,
 	Restore: skipIssuedIDs, // only for old entries; today a counter skips its IDs at its next take (restore.go)
+}
+
+// requests describes a wait for a value to CancelRequest.
+var requests = &core.RequestType{
+	Thing: logv1.Thing_THING_COUNTER,
+	Subject: func(_ core.Reader, cmd *logv1.Command) *logv1.Subject {
+		if c := cmd.GetAwaitCounter(); c != nil {
+			return core.About(c.GetName(), c.GetLeaseId())
+		}
+		return nil
+	},
+	Outcome: func(result *logv1.Result) (ticket, _ int64, _ []uint32) {
+		return result.GetAwaitCounter().GetTicket(), 0, nil
+	},
+	Undo: func(tx core.Tx, q core.Request) {
+		core.DropOrderedWait(tx, q.Name(), q.Ticket, logv1.TicketOutcome_TICKET_OUTCOME_CANCELED, "")
+	},
 }
 
 func cancels(r core.Reader, cmd *logv1.Command) (leaseID int64, waits bool) {

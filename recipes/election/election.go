@@ -19,19 +19,8 @@ func Campaign(tx core.Tx, cmd *logv1.Campaign) (*logv1.CampaignResult, *logv1.Re
 	if releaseTermEarly(tx, name, e) {
 		e = loadElection(tx, name)
 	}
-	if e.LeaseId == leaseID {
-		return nil, &logv1.Refusal{
-			Reason: logv1.Reason_REASON_ALREADY_HELD,
-			Detail: "this session leads already",
-			Token:  e.Term,
-		}
-	}
-	if ticket := candidates.TicketOf(tx, name, leaseID); ticket != 0 {
-		return nil, &logv1.Refusal{
-			Reason: logv1.Reason_REASON_ALREADY_WAITING,
-			Detail: "this session is a candidate already",
-			Token:  ticket,
-		}
+	if refusal := checkOnlyRequest(tx, e, cmd); refusal != nil {
+		return nil, refusal
 	}
 
 	who := &storagev1.CandidateRecord{
@@ -66,6 +55,28 @@ func Campaign(tx core.Tx, cmd *logv1.Campaign) (*logv1.CampaignResult, *logv1.Re
 		saveElection(tx, name, e)
 		return &logv1.CampaignResult{Ticket: c.Ticket, Position: candidatePosition(tx, name, e, c)}, nil
 	}
+}
+
+// checkOnlyRequest rejects the campaign of a session that leads or is a candidate, unless the request is separate.
+func checkOnlyRequest(r core.Reader, e *storagev1.ElectionRecord, cmd *logv1.Campaign) *logv1.Refusal {
+	if cmd.GetSeparate() {
+		return nil
+	}
+	if e.LeaseId == cmd.GetLeaseId() {
+		return &logv1.Refusal{
+			Reason: logv1.Reason_REASON_ALREADY_HELD,
+			Detail: "this session leads already",
+			Token:  e.Term,
+		}
+	}
+	if ticket := candidates.TicketOf(r, cmd.GetName(), cmd.GetLeaseId()); ticket != 0 {
+		return &logv1.Refusal{
+			Reason: logv1.Reason_REASON_ALREADY_WAITING,
+			Detail: "this session is a candidate already",
+			Token:  ticket,
+		}
+	}
+	return nil
 }
 
 // Proclaim changes the leader's value. The term continues.

@@ -37,7 +37,8 @@ func HandOver(tx core.Tx, cmd *logv1.HandOver) (*logv1.HandOverResult, *logv1.Re
 	case core.AwaitsRelease(tx, e.LeaseId, cmd.GetNow()):
 		e.Pending = &storagev1.PendingHandOver{LeaseId: e.LeaseId, Term: e.Term, UntilMs: int64(core.Later(tx, core.StopTime(tx, e.LeaseId)))}
 		if next != nil {
-			e.Pending.ToLeaseId, next = next.Waiter.LeaseId, nil
+			choose(tx, e.Pending, next)
+			next = nil
 		}
 		core.Own(tx, e.LeaseId, ownedBrokenTerm, core.NameColumn(name))
 		core.SetTimer(tx, core.Clock(e.Pending.UntilMs), timerNextTerm, core.NameColumn(name))
@@ -53,8 +54,8 @@ func chosenCandidate(tx core.Tx, e *storagev1.ElectionRecord, cmd *logv1.HandOve
 	name, to := cmd.GetName(), cmd.GetTo()
 	switch {
 	case cmd.GetToLeaseId() != 0:
-		c := candidateOf(tx, name, cmd.GetToLeaseId())
-		if c == nil || to != "" && c.Waiter.Card.GetIdentity() != to {
+		c := candidateOf(tx, name, cmd.GetToLeaseId(), to)
+		if c == nil {
 			return nil, core.Refuse(logv1.Reason_REASON_CANDIDATE_NOT_FOUND, "session %d is not such a candidate", cmd.GetToLeaseId())
 		}
 		return c, nil
@@ -66,13 +67,33 @@ func chosenCandidate(tx core.Tx, e *storagev1.ElectionRecord, cmd *logv1.HandOve
 	return successor(tx, name, e, to)
 }
 
-// candidateOf returns the candidacy of a session that is alive, or nil.
-func candidateOf(r core.Reader, name string, leaseID int64) *candidate {
-	ticket := candidates.TicketOf(r, name, leaseID)
-	if ticket == 0 || !core.LeaseAlive(r, leaseID) {
+// candidateOf returns the first candidacy of a session that is alive, or nil. It has the identity, unless that is empty.
+func candidateOf(r core.Reader, name string, leaseID int64, identity string) *candidate {
+	if !core.LeaseAlive(r, leaseID) {
 		return nil
 	}
-	return candidates.Find(r, name, ticket)
+	for _, ticket := range candidates.TicketsOf(r, name, leaseID, candidateSearch) {
+		if c := candidates.Find(r, name, ticket); identity == "" || c.Waiter.Card.GetIdentity() == identity {
+			return c
+		}
+	}
+	return nil
+}
+
+// choose records the candidate who begins the next term after a handover.
+func choose(tx core.Tx, pending *storagev1.PendingHandOver, c *candidate) {
+	pending.ToLeaseId, pending.ToTicket = c.Waiter.LeaseId, 0
+	if core.Since(tx, core.Format18) {
+		pending.ToTicket = c.Ticket
+	}
+}
+
+// chosen returns that candidate, or the next campaign of its session if it has left. It returns nil if there is neither.
+func chosen(r core.Reader, name string, pending *storagev1.PendingHandOver) *candidate {
+	if c := candidates.Find(r, name, pending.ToTicket); c != nil && core.LeaseAlive(r, c.Waiter.LeaseId) {
+		return c
+	}
+	return candidateOf(r, name, pending.ToLeaseId, "")
 }
 
 // hurryHandOver handles a handover while an earlier handover waits for the former leader.
@@ -85,7 +106,7 @@ func hurryHandOver(tx core.Tx, e *storagev1.ElectionRecord, cmd *logv1.HandOver)
 		return nil, refusal
 	}
 	if next != nil {
-		e.Pending.ToLeaseId = next.Waiter.LeaseId
+		choose(tx, e.Pending, next)
 	}
 	ended := e.Pending.Term
 	finishHandOver(tx, cmd.GetName(), e)
@@ -97,7 +118,7 @@ func finishHandOver(tx core.Tx, name string, e *storagev1.ElectionRecord) {
 	tx.NextRevision()
 	core.ClearTimer(tx, core.Clock(e.Pending.UntilMs), timerNextTerm, core.NameColumn(name))
 	core.Disown(tx, e.Pending.LeaseId, ownedBrokenTerm, core.NameColumn(name))
-	next := candidateOf(tx, name, e.Pending.ToLeaseId)
+	next := chosen(tx, name, e.Pending)
 	if e.Pending = nil; next == nil {
 		next = firstCandidate(tx, name, e)
 	}

@@ -35,7 +35,7 @@ var Recipe = &core.Recipe{
 		{Kind: timerNextTerm, Fire: core.ByName(func(tx core.Tx, name string, _ core.Clock) { finishHandOver(tx, name, loadElection(tx, name)) })},
 	},
 	Grants: thing, HeldToken: heldToken, ExplainLoss: explainLoss, Guard: guard,
-	Releases: releases, Cancels: cancels,
+	Requests: requests, Releases: releases, Cancels: cancels,
 }
 
 func heldToken(r core.Reader, leaseID int64, g *queryv1.Grant) int64 {

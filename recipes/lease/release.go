@@ -19,6 +19,9 @@ func CheckRelease(r core.Reader, q *queryv1.CheckRelease) (*queryv1.CheckRelease
 		var session storagev1.LeaseRecord
 		return cmd.GetUser() != 0 && core.Load(r, core.LeaseKey(r, leaseID), &session) && session.GetOwner() == cmd.GetUser()
 	}
+	if cancel := cmd.GetCancelRequest(); cancel != nil {
+		return &queryv1.CheckReleaseResult{Own: core.OwnsClient(r, cmd.GetUser(), cancel.GetClient())}, nil
+	}
 	if result := core.StoredResult(r, cmd); result != nil {
 		return &queryv1.CheckReleaseResult{Result: result}, nil
 	}

@@ -50,7 +50,7 @@ func upgrade(tx core.Tx, cmd *logv1.ChangeLock, m *storagev1.MutexRecord) (*logv
 	case cmd.GetAsk() == 0:
 		return nil, core.Refuse(logv1.Reason_REASON_INVALID_ARGUMENT, "a request that waits has a number above 0")
 	}
-	w := &storagev1.MutexWaiterRecord{LeaseId: share.LeaseId, Card: share.Card, Ask: cmd.GetAsk(), Upgrades: slot + 1}
+	w := &storagev1.MutexWaiterRecord{LeaseId: share.LeaseId, Card: share.Card, Ask: cmd.GetAsk(), Upgrades: slot + 1, Separate: cmd.GetSeparate()}
 	for _, kept := range ownHolds(tx, cmd.GetKeeps()) {
 		if kept.GetName() != name { // it waits for the other sharers, not for itself
 			w.Keeps = append(w.Keeps, kept)
@@ -70,18 +70,23 @@ func downgrade(tx core.Tx, name string, m *storagev1.MutexRecord) (*logv1.Change
 	if m.Count > 1 {
 		return nil, core.Refuse(logv1.Reason_REASON_WRONG_STATE, "the session has locked the mutex %d times", m.Count)
 	}
-	tx.NextRevision()
-	upgradable := m.Upgradable
-	share := &storagev1.MutexShareRecord{
-		LeaseId: m.LeaseId, Token: m.Token, Units: 1, Card: m.Card, LockDelayMs: m.LockDelayMs, Ticket: m.Ticket, Ask: m.Ask,
-	}
-	core.Disown(tx, m.LeaseId, ownedMutex, core.NameColumn(name))
-	clearHold(m)
-	m.Upgradable = upgradable
-	addShare(tx, name, m, 0, share)
-	emitHold(tx, name, shareHold(tx, 0, share))
-	grantToWaiters(tx, grantAndSave(tx, name, m)...)
+	share := &storagev1.MutexShareRecord{Token: m.Token, Units: 1}
+	shareAgain(tx, name, m, 0, share)
 	return &logv1.ChangeLockResult{Token: share.Token}, nil
+}
+
+// shareAgain replaces an exclusive hold by a share, which has only its token and units so far.
+func shareAgain(tx core.Tx, name string, m *storagev1.MutexRecord, slot uint32, share *storagev1.MutexShareRecord) {
+	tx.NextRevision()
+	upgradable := m.Upgradable != 0
+	share.LeaseId, share.Card, share.LockDelayMs, share.Ticket, share.Ask = m.LeaseId, m.Card, m.LockDelayMs, m.Ticket, m.Ask
+	core.Disown(tx, m.LeaseId, ownedMutex, core.NameColumn(name))
+	if clearHold(m); upgradable {
+		m.Upgradable = slot + 1
+	}
+	addShare(tx, name, m, slot, share)
+	emitHold(tx, name, shareHold(tx, slot, share))
+	grantToWaiters(tx, grantAndSave(tx, name, m)...)
 }
 
 // SetMutexLimit limits how many units of a mutex may be in use. Units above the limit stay in use until

@@ -38,6 +38,9 @@
 //
 // # How the mechanisms interact
 //
+// A separate request is a holder of its own, so a session can have many waits and holds of one name. Only its token or its
+// request ID ends one of them (request.go).
+//
 // A request for several mutexes (mutex.go) holds none while it waits, so two of them cannot deadlock. It waits in one
 // queue at a time, and keeps its ticket when it moves. When its turn comes at one mutex while another is busy, the first
 // is reserved for it for a while, so that it does not starve. A reservation is a delay that only earlier tickets may pass.

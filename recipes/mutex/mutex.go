@@ -1,12 +1,15 @@
 package mutex
 
 import (
+	"slices"
+
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	storagev1 "github.com/conclavehq/conclave/proto/gen/conclave/storage/v1"
 	"github.com/conclavehq/conclave/recipes/core"
 )
 
-// AcquireMutex takes a mutex for a session, or a position in its wait queue.
+// AcquireMutex takes a mutex for a request, or a position in its wait queue. Unless the request is separate, its session is
+// the holder, and has at most one hold or wait.
 func AcquireMutex(tx core.Tx, cmd *logv1.AcquireMutex) (*logv1.AcquireMutexResult, *logv1.Refusal) {
 	name, leaseID := cmd.GetName(), cmd.GetLeaseId()
 	if refusal := core.CheckSession(tx, leaseID); refusal != nil {
@@ -16,10 +19,14 @@ func AcquireMutex(tx core.Tx, cmd *logv1.AcquireMutex) (*logv1.AcquireMutexResul
 	if releaseMutexEarly(tx, name, m) {
 		m = loadMutex(tx, name)
 	}
-	if m.LeaseId == leaseID {
+	if cmd.GetSeparate() {
+		inside := func(hold *logv1.HoldRef) bool { return hold.GetName() == name && hold.GetToken() == m.Token }
+		if cmd.GetReentrant() && m.LeaseId == leaseID && slices.ContainsFunc(cmd.GetKeeps(), inside) {
+			return reenterMutex(tx, name, m, true)
+		}
+	} else if m.LeaseId == leaseID {
 		return reenterMutex(tx, name, m, cmd.GetReentrant())
-	}
-	if ticket := mutexWaiters.TicketOf(tx, name, leaseID); ticket != 0 {
+	} else if ticket := mutexWaiters.TicketOf(tx, name, leaseID); ticket != 0 {
 		return nil, &logv1.Refusal{
 			Reason: logv1.Reason_REASON_ALREADY_WAITING,
 			Detail: "this session waits for the mutex already",
@@ -31,6 +38,7 @@ func AcquireMutex(tx core.Tx, cmd *logv1.AcquireMutex) (*logv1.AcquireMutexResul
 		LeaseId:     leaseID,
 		Card:        core.SessionCard(tx, leaseID, cmd.GetCard()),
 		LockDelayMs: cmd.GetLockDelayMs(),
+		Separate:    cmd.GetSeparate(),
 	}
 	switch {
 	case mayHave(tx, name, m, waiter, core.NewestTicket):
@@ -83,6 +91,7 @@ func AcquireLocks(tx core.Tx, cmd *logv1.AcquireLocks) (*logv1.AcquireLocksResul
 		Parts:       cmd.GetParts(),
 		Ask:         cmd.GetAsk(),
 		Keeps:       ownHolds(tx, cmd.GetKeeps()),
+		Separate:    cmd.GetSeparate(),
 	}
 	busy := busyPart(tx, w, core.NewestTicket, "")
 	if busy == "" {
@@ -128,7 +137,7 @@ func checkParts(r core.Reader, cmd *logv1.AcquireLocks) *logv1.Refusal {
 		}
 		seen[name] = true
 		m := loadMutex(r, name)
-		if m.LeaseId == cmd.GetLeaseId() && units == 0 {
+		if m.LeaseId == cmd.GetLeaseId() && units == 0 && !cmd.GetSeparate() {
 			return &logv1.Refusal{
 				Reason: logv1.Reason_REASON_ALREADY_HELD,
 				Detail: "this session holds the mutex already",

@@ -19,8 +19,8 @@ const (
 	maxGraphSteps = 50_000
 )
 
-// graphReader collects the result of GetWaitGraph. Unlike the deadlock check, it also counts every
-// wait of a holder's session as a wait of the holder.
+// graphReader collects the result of GetWaitGraph. Unlike the deadlock check, it also counts a
+// wait that is not separate as a wait of all holds of its session.
 type graphReader struct {
 	r       core.Reader
 	visible *queryv1.Visible
@@ -138,8 +138,8 @@ func (g *graphReader) connect(holds, waitsFor string, p *core.Queued[*storagev1.
 
 // waitsOfHolders adds the edges from a mutex, and returns where they lead.
 func (g *graphReader) waitsOfHolders(name string) (targets []string) {
-	wait := func(at string, ticket int64) {
-		if g.connect(name, at, mutexWaiters.Find(g.r, at, ticket)) {
+	wait := func(at string, ticket int64, keeps bool) {
+		if p := mutexWaiters.Find(g.r, at, ticket); p != nil && (keeps || !p.Waiter.Separate) && g.connect(name, at, p) {
 			targets = append(targets, at)
 		}
 	}
@@ -156,12 +156,12 @@ func (g *graphReader) waitsOfHolders(name string) (targets []string) {
 	}
 	for _, leaseID := range holders {
 		for _, p := range g.ownedItems(leaseID, ownedMutexWait, ownedAsk) {
-			wait(p.Name, p.Ticket)
+			wait(p.Name, p.Ticket, false)
 		}
 	}
 	keepers := 0
 	scanKeptTickets(g.r, name, func(ticket int64, at string) bool {
-		wait(at, ticket)
+		wait(at, ticket, true)
 		return g.step(&keepers)
 	})
 	return targets
@@ -175,8 +175,10 @@ func (g *graphReader) holdsOfWaiters(name string) (sources []string) {
 			return false
 		}
 		var holds []string
-		for _, p := range g.ownedItems(w.Waiter.LeaseId, ownedMutex, ownedShare) {
-			holds = append(holds, p.Name)
+		if !w.Waiter.Separate {
+			for _, p := range g.ownedItems(w.Waiter.LeaseId, ownedMutex, ownedShare) {
+				holds = append(holds, p.Name)
+			}
 		}
 		for _, kept := range w.Waiter.GetKeeps() {
 			if CheckHeld(g.r, kept) == nil {

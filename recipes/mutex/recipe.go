@@ -46,7 +46,7 @@ var Recipe = &core.Recipe{
 		{Kind: timerMutexBreak, Fire: core.ByName(forgetBreak)},
 	},
 	Grants: thing, HeldToken: heldToken, ExplainLoss: explainLoss, Guard: guard,
-	Releases: releases, Cancels: cancels,
+	Requests: requests, Releases: releases, Cancels: cancels,
 }
 
 // countingGrants is TimerType.Fire for a rule that may admit many readers. Each is a unit of work.

@@ -46,8 +46,7 @@ var mutexWaiters = core.WaitQueue[*storagev1.MutexWaiterRecord]{
 	Owned: ownedWaitOf,
 }
 
-// ownedWaitOf returns how a session owns a wait. It has at most one for a mutex that it
-// wants alone, and one for each request of AcquireLocks.
+// ownedWaitOf returns how a session owns a wait: that of AcquireMutex, or of a request with a number.
 func ownedWaitOf(w *storagev1.MutexWaiterRecord, name string, ticket int64) (core.OwnedKind, []byte) {
 	if len(w.GetParts()) == 0 && w.GetUpgrades() == 0 {
 		return ownedMutexWait, core.TicketColumns(name, ticket)

@@ -124,29 +124,37 @@ func CancelLocks(tx core.Tx, cmd *logv1.CancelLocks) (*logv1.CancelLocksResult, 
 	if len(cmd.GetParts()) > maxParts || cmd.GetAsk() == 0 {
 		return nil, core.Refuse(logv1.Reason_REASON_INVALID_ARGUMENT, "a cancel needs the number of a request, and the names of its up to %d mutexes", maxParts)
 	}
-	found, result := false, &logv1.CancelLocksResult{}
-	for _, part := range cmd.GetParts() {
-		name := part.GetName()
-		if wait, ok := firstOwned(tx, cmd.GetLeaseId(), ownedAsk, name, cmd.GetAsk()); ok {
+	names := make([]string, len(cmd.GetParts()))
+	for i, part := range cmd.GetParts() {
+		names[i] = part.GetName()
+	}
+	waited, released := cancelAsk(tx, cmd.GetLeaseId(), cmd.GetAsk(), names)
+	if !waited && !released {
+		return nil, core.Refuse(logv1.Reason_REASON_TICKET_NOT_FOUND, "there is no such wait")
+	}
+	return &logv1.CancelLocksResult{Released: released}, nil
+}
+
+// cancelAsk ends the wait or the holds of a session's request with a number.
+func cancelAsk(tx core.Tx, leaseID int64, ask uint64, names []string) (waited, released bool) {
+	for _, name := range names {
+		if wait, ok := firstOwned(tx, leaseID, ownedAsk, name, ask); ok {
 			dropMutexWaiter(tx, name, wait.Ticket, logv1.TicketOutcome_TICKET_OUTCOME_CANCELED, "")
-			return result, nil
+			return true, released
 		}
 		m := loadMutex(tx, name)
 		hold := &logv1.HoldRef{Name: name, Token: m.Token}
-		if m.LeaseId != cmd.GetLeaseId() || m.Ask != cmd.GetAsk() {
-			share, ok := firstOwned(tx, cmd.GetLeaseId(), ownedShare, name, cmd.GetAsk())
+		if m.LeaseId != leaseID || m.Ask != ask {
+			share, ok := firstOwned(tx, leaseID, ownedShare, name, ask)
 			if !ok {
 				continue
 			}
 			hold.Slot = share.Slot
 		}
-		found, result.Released = true, true
+		released = true
 		endOneHold(tx, m, hold)
 	}
-	if !found {
-		return nil, core.Refuse(logv1.Reason_REASON_TICKET_NOT_FOUND, "there is no such wait")
-	}
-	return result, nil
+	return false, released
 }
 
 // firstOwned returns the first wait or share in a mutex that a session has from a request.

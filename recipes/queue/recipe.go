@@ -53,7 +53,7 @@ var Recipe = &core.Recipe{
 		{Kind: timerQueueWake, Fire: fireWake},
 	},
 	Grants: thing, HeldToken: heldToken, Guard: guard,
-	Releases: releases, Cancels: cancels,
+	Requests: requests, Releases: releases, Cancels: cancels,
 	Shorten: withoutJobs, Replay: withJobs, CompleteTicket: addGrantedJobs,
 	Restore: restore,
 }

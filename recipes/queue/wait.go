@@ -1,6 +1,8 @@
 package queue
 
 import (
+	"math"
+
 	"github.com/conclavehq/conclave/internal/format/keys"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	storagev1 "github.com/conclavehq/conclave/proto/gen/conclave/storage/v1"
@@ -89,7 +91,7 @@ func CancelClaim(tx core.Tx, cmd *logv1.CancelClaim) (*logv1.CancelClaimResult, 
 	}
 	canceled := logv1.TicketOutcome_TICKET_OUTCOME_CANCELED
 	if cmd.GetTicket() == 0 {
-		tickets := claimWaiters.TicketsOf(tx, cmd.GetQueue(), cmd.GetLeaseId())
+		tickets := claimWaiters.TicketsOf(tx, cmd.GetQueue(), cmd.GetLeaseId(), math.MaxInt)
 		for _, ticket := range tickets {
 			dropQueueWaiter(tx, cmd.GetQueue(), ticket, canceled, "")
 		}

@@ -48,14 +48,18 @@ func TakeRate(tx core.Tx, cmd *logv1.TakeRate) (*logv1.TakeRateResult, *logv1.Re
 
 // CancelRate returns the tokens of a wait. It has no effect if the wait is over or was canceled.
 func CancelRate(tx core.Tx, cmd *logv1.CancelRate) (*logv1.CancelRateResult, *logv1.Refusal) {
-	b := openRate(tx, cmd.GetName())
+	return &logv1.CancelRateResult{Canceled: cancelWait(tx, cmd.GetName(), cmd.GetReservation())}, nil
+}
+
+// cancelWait reports whether there was a wait to cancel.
+func cancelWait(tx core.Tx, name string, reservation *logv1.RateReservation) bool {
+	b := openRate(tx, name)
 	b.Fill(tx.Clock())
-	w := rateWait{due: cmd.GetReservation().GetDueMs(), serial: cmd.GetReservation().GetSerial()}
-	if !b.cancel(tx, w) {
-		return &logv1.CancelRateResult{}, nil
+	if !b.cancel(tx, rateWait{due: reservation.GetDueMs(), serial: reservation.GetSerial()}) {
+		return false
 	}
 	b.save(tx)
-	return &logv1.CancelRateResult{Canceled: true}, nil
+	return true
 }
 
 // SetRate sets the rate of a bucket, or leaves it to the callers again.

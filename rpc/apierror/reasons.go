@@ -130,8 +130,9 @@ var refusals = map[logv1.Reason]refusal{
 
 	logv1.Reason_REASON_HELD: {conclavev1.ErrorReason_ERROR_REASON_HELD,
 		"another session holds it", "set a wait to join the wait queue, or try again later"},
+	logv1.Reason_REASON_CANCELED: {conclavev1.ErrorReason_ERROR_REASON_WAIT_CANCELED, "the request was canceled", ""},
 	logv1.Reason_REASON_ALREADY_HELD: {conclavev1.ErrorReason_ERROR_REASON_ALREADY_HELD,
-		"the session already holds it", "use its current token"},
+		"the session already holds it", "callers that must exclude each other need separate requests, or sessions of their own"},
 	logv1.Reason_REASON_ALREADY_WAITING: {conclavev1.ErrorReason_ERROR_REASON_ALREADY_WAITING,
 		"the session is already waiting for it", "resend the first request with its request_id to keep waiting"},
 	logv1.Reason_REASON_STALE_TOKEN: {conclavev1.ErrorReason_ERROR_REASON_STALE_TOKEN,

@@ -19,7 +19,7 @@ func isRelease(cmd *logv1.Command) bool {
 	switch body := cmd.GetBody().(type) {
 	case *logv1.Command_ReleaseMutex, *logv1.Command_ReleaseLocks, *logv1.Command_LeaveGroup, *logv1.Command_YieldPartitions,
 		*logv1.Command_DeregisterInstance, *logv1.Command_CancelAcquire, *logv1.Command_CancelLocks, *logv1.Command_CancelCampaign,
-		*logv1.Command_CancelClaim, *logv1.Command_CancelAwait, *logv1.Command_CancelBarrier:
+		*logv1.Command_CancelClaim, *logv1.Command_CancelAwait, *logv1.Command_CancelBarrier, *logv1.Command_CancelRequest:
 		return true
 	case *logv1.Command_Resign:
 		return body.Resign.GetTo() == ""

@@ -82,6 +82,7 @@ var (
 	GrantLease         = Procedure[*conclavev1.GrantLeaseRequest, *conclavev1.GrantLeaseResponse]{conclavev1.Procedure_PROCEDURE_LEASE_GRANT_LEASE, conclavev1connect.LeaseServiceGrantLeaseProcedure}
 	RevokeLease        = Procedure[*conclavev1.RevokeLeaseRequest, *conclavev1.RevokeLeaseResponse]{conclavev1.Procedure_PROCEDURE_LEASE_REVOKE_LEASE, conclavev1connect.LeaseServiceRevokeLeaseProcedure}
 	RenewLease         = Procedure[*conclavev1.RenewLeaseRequest, *conclavev1.RenewLeaseResponse]{conclavev1.Procedure_PROCEDURE_LEASE_RENEW_LEASE, conclavev1connect.LeaseServiceRenewLeaseProcedure}
+	CancelRequest      = Procedure[*conclavev1.CancelRequestRequest, *conclavev1.CancelRequestResponse]{conclavev1.Procedure_PROCEDURE_LEASE_CANCEL_REQUEST, conclavev1connect.LeaseServiceCancelRequestProcedure}
 	GetLease           = Procedure[*conclavev1.GetLeaseRequest, *conclavev1.GetLeaseResponse]{conclavev1.Procedure_PROCEDURE_LEASE_GET_LEASE, conclavev1connect.LeaseServiceGetLeaseProcedure}
 	ListLeases         = Procedure[*conclavev1.ListLeasesRequest, *conclavev1.ListLeasesResponse]{conclavev1.Procedure_PROCEDURE_LEASE_LIST_LEASES, conclavev1connect.LeaseServiceListLeasesProcedure}
 	PrepareSnapshot    = Procedure[*conclavev1.PrepareSnapshotRequest, *conclavev1.PrepareSnapshotResponse]{conclavev1.Procedure_PROCEDURE_MIGRATION_PREPARE_SNAPSHOT, conclavev1connect.MigrationServicePrepareSnapshotProcedure}

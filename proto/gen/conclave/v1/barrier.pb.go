@@ -191,7 +191,9 @@ func (x *EnterBarrierRequest) GetCard() *Card {
 type EnterBarrierResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Each round has a greater number than those before it.
-	Round         int64 `protobuf:"varint,1,opt,name=round,proto3" json:"round,omitempty"`
+	Round int64 `protobuf:"varint,1,opt,name=round,proto3" json:"round,omitempty"`
+	// As for AcquireMutex.
+	Lost          bool `protobuf:"varint,2,opt,name=lost,proto3" json:"lost,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -231,6 +233,13 @@ func (x *EnterBarrierResponse) GetRound() int64 {
 		return x.Round
 	}
 	return 0
+}
+
+func (x *EnterBarrierResponse) GetLost() bool {
+	if x != nil {
+		return x.Lost
+	}
+	return false
 }
 
 type LeaveBarrierRequest struct {
@@ -1062,9 +1071,10 @@ const file_conclave_v1_barrier_proto_rawDesc = "" +
 	"\blease_id\x18\x06 \x01(\x03R\aleaseId\x12-\n" +
 	"\x04wait\x18\a \x01(\v2\x19.google.protobuf.DurationR\x04wait\x12!\n" +
 	"\fwait_forever\x18\b \x01(\bR\vwaitForever\x12%\n" +
-	"\x04card\x18\t \x01(\v2\x11.conclave.v1.CardR\x04card\",\n" +
+	"\x04card\x18\t \x01(\v2\x11.conclave.v1.CardR\x04card\"@\n" +
 	"\x14EnterBarrierResponse\x12\x14\n" +
-	"\x05round\x18\x01 \x01(\x03R\x05round\"\x95\x02\n" +
+	"\x05round\x18\x01 \x01(\x03R\x05round\x12\x12\n" +
+	"\x04lost\x18\x02 \x01(\bR\x04lost\"\x95\x02\n" +
 	"\x13LeaveBarrierRequest\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x125\n" +
 	"\n" +

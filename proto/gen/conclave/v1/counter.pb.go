@@ -441,8 +441,10 @@ type AwaitCounterRequest struct {
 	// How long to wait; absent or 0 does not wait.
 	Wait *durationpb.Duration `protobuf:"bytes,6,opt,name=wait,proto3" json:"wait,omitempty"`
 	// Wait as long as the session lives.
-	WaitForever   bool  `protobuf:"varint,7,opt,name=wait_forever,json=waitForever,proto3" json:"wait_forever,omitempty"`
-	Card          *Card `protobuf:"bytes,8,opt,name=card,proto3" json:"card,omitempty"`
+	WaitForever bool  `protobuf:"varint,7,opt,name=wait_forever,json=waitForever,proto3" json:"wait_forever,omitempty"`
+	Card        *Card `protobuf:"bytes,8,opt,name=card,proto3" json:"card,omitempty"`
+	// As for AcquireMutex: other requests of the session may wait for the same value.
+	Separate      bool `protobuf:"varint,9,opt,name=separate,proto3" json:"separate,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -531,6 +533,13 @@ func (x *AwaitCounterRequest) GetCard() *Card {
 		return x.Card
 	}
 	return nil
+}
+
+func (x *AwaitCounterRequest) GetSeparate() bool {
+	if x != nil {
+		return x.Separate
+	}
+	return false
 }
 
 type AwaitCounterResponse struct {
@@ -1086,7 +1095,7 @@ const file_conclave_v1_counter_proto_rawDesc = "" +
 	"\x05count\x18\x04 \x01(\x03R\x05count\";\n" +
 	"\x0fTakeIdsResponse\x12\x14\n" +
 	"\x05first\x18\x01 \x01(\x03R\x05first\x12\x12\n" +
-	"\x04last\x18\x02 \x01(\x03R\x04last\"\xad\x02\n" +
+	"\x04last\x18\x02 \x01(\x03R\x04last\"\xc9\x02\n" +
 	"\x13AwaitCounterRequest\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x125\n" +
 	"\n" +
@@ -1096,7 +1105,8 @@ const file_conclave_v1_counter_proto_rawDesc = "" +
 	"\blease_id\x18\x05 \x01(\x03R\aleaseId\x12-\n" +
 	"\x04wait\x18\x06 \x01(\v2\x19.google.protobuf.DurationR\x04wait\x12!\n" +
 	"\fwait_forever\x18\a \x01(\bR\vwaitForever\x12%\n" +
-	"\x04card\x18\b \x01(\v2\x11.conclave.v1.CardR\x04card\",\n" +
+	"\x04card\x18\b \x01(\v2\x11.conclave.v1.CardR\x04card\x12\x1a\n" +
+	"\bseparate\x18\t \x01(\bR\bseparate\",\n" +
 	"\x14AwaitCounterResponse\x12\x14\n" +
 	"\x05value\x18\x01 \x01(\x03R\x05value\"\xb3\x01\n" +
 	"\x12CancelAwaitRequest\x12\x1c\n" +

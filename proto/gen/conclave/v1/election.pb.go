@@ -31,10 +31,12 @@ type CampaignRequest struct {
 	// What observers see, e.g. an address; up to 64 KiB.
 	Value *Value `protobuf:"bytes,5,opt,name=value,proto3" json:"value,omitempty"`
 	// The highest leads first; -1000..1000.
-	Priority      int32                `protobuf:"varint,6,opt,name=priority,proto3" json:"priority,omitempty"`
-	Wait          *durationpb.Duration `protobuf:"bytes,7,opt,name=wait,proto3" json:"wait,omitempty"`
-	WaitForever   bool                 `protobuf:"varint,8,opt,name=wait_forever,json=waitForever,proto3" json:"wait_forever,omitempty"`
-	Card          *Card                `protobuf:"bytes,9,opt,name=card,proto3" json:"card,omitempty"`
+	Priority    int32                `protobuf:"varint,6,opt,name=priority,proto3" json:"priority,omitempty"`
+	Wait        *durationpb.Duration `protobuf:"bytes,7,opt,name=wait,proto3" json:"wait,omitempty"`
+	WaitForever bool                 `protobuf:"varint,8,opt,name=wait_forever,json=waitForever,proto3" json:"wait_forever,omitempty"`
+	Card        *Card                `protobuf:"bytes,9,opt,name=card,proto3" json:"card,omitempty"`
+	// As for AcquireMutex: the request is a candidate of its own.
+	Separate      bool `protobuf:"varint,10,opt,name=separate,proto3" json:"separate,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -132,10 +134,19 @@ func (x *CampaignRequest) GetCard() *Card {
 	return nil
 }
 
+func (x *CampaignRequest) GetSeparate() bool {
+	if x != nil {
+		return x.Separate
+	}
+	return false
+}
+
 type CampaignResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Term          int64                  `protobuf:"varint,1,opt,name=term,proto3" json:"term,omitempty"`
-	Ticket        int64                  `protobuf:"varint,2,opt,name=ticket,proto3" json:"ticket,omitempty"`
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Term   int64                  `protobuf:"varint,1,opt,name=term,proto3" json:"term,omitempty"`
+	Ticket int64                  `protobuf:"varint,2,opt,name=ticket,proto3" json:"ticket,omitempty"`
+	// As for AcquireMutex.
+	Lost          bool `protobuf:"varint,3,opt,name=lost,proto3" json:"lost,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -182,6 +193,13 @@ func (x *CampaignResponse) GetTicket() int64 {
 		return x.Ticket
 	}
 	return 0
+}
+
+func (x *CampaignResponse) GetLost() bool {
+	if x != nil {
+		return x.Lost
+	}
+	return false
 }
 
 type ProclaimRequest struct {
@@ -1368,7 +1386,7 @@ var File_conclave_v1_election_proto protoreflect.FileDescriptor
 
 const file_conclave_v1_election_proto_rawDesc = "" +
 	"\n" +
-	"\x1aconclave/v1/election.proto\x12\vconclave.v1\x1a\x17conclave/v1/types.proto\x1a\x1egoogle/protobuf/duration.proto\"\xd4\x02\n" +
+	"\x1aconclave/v1/election.proto\x12\vconclave.v1\x1a\x17conclave/v1/types.proto\x1a\x1egoogle/protobuf/duration.proto\"\xf0\x02\n" +
 	"\x0fCampaignRequest\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x125\n" +
 	"\n" +
@@ -1379,10 +1397,13 @@ const file_conclave_v1_election_proto_rawDesc = "" +
 	"\bpriority\x18\x06 \x01(\x05R\bpriority\x12-\n" +
 	"\x04wait\x18\a \x01(\v2\x19.google.protobuf.DurationR\x04wait\x12!\n" +
 	"\fwait_forever\x18\b \x01(\bR\vwaitForever\x12%\n" +
-	"\x04card\x18\t \x01(\v2\x11.conclave.v1.CardR\x04card\">\n" +
+	"\x04card\x18\t \x01(\v2\x11.conclave.v1.CardR\x04card\x12\x1a\n" +
+	"\bseparate\x18\n" +
+	" \x01(\bR\bseparate\"R\n" +
 	"\x10CampaignResponse\x12\x12\n" +
 	"\x04term\x18\x01 \x01(\x03R\x04term\x12\x16\n" +
-	"\x06ticket\x18\x02 \x01(\x03R\x06ticket\"\xb8\x01\n" +
+	"\x06ticket\x18\x02 \x01(\x03R\x06ticket\x12\x12\n" +
+	"\x04lost\x18\x03 \x01(\bR\x04lost\"\xb8\x01\n" +
 	"\x0fProclaimRequest\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x125\n" +
 	"\n" +

@@ -22,6 +22,95 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
+type CancelRequestRequest struct {
+	state     protoimpl.MessageState `protogen:"open.v1"`
+	Namespace string                 `protobuf:"bytes,1,opt,name=namespace,proto3" json:"namespace,omitempty"`
+	// The request_id of the request. Its sequence must not be below a done_below that its client has sent.
+	Request       *RequestId `protobuf:"bytes,2,opt,name=request,proto3" json:"request,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CancelRequestRequest) Reset() {
+	*x = CancelRequestRequest{}
+	mi := &file_conclave_v1_lease_proto_msgTypes[0]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CancelRequestRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CancelRequestRequest) ProtoMessage() {}
+
+func (x *CancelRequestRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_conclave_v1_lease_proto_msgTypes[0]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CancelRequestRequest.ProtoReflect.Descriptor instead.
+func (*CancelRequestRequest) Descriptor() ([]byte, []int) {
+	return file_conclave_v1_lease_proto_rawDescGZIP(), []int{0}
+}
+
+func (x *CancelRequestRequest) GetNamespace() string {
+	if x != nil {
+		return x.Namespace
+	}
+	return ""
+}
+
+func (x *CancelRequestRequest) GetRequest() *RequestId {
+	if x != nil {
+		return x.Request
+	}
+	return nil
+}
+
+type CancelRequestResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CancelRequestResponse) Reset() {
+	*x = CancelRequestResponse{}
+	mi := &file_conclave_v1_lease_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CancelRequestResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CancelRequestResponse) ProtoMessage() {}
+
+func (x *CancelRequestResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_conclave_v1_lease_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CancelRequestResponse.ProtoReflect.Descriptor instead.
+func (*CancelRequestResponse) Descriptor() ([]byte, []int) {
+	return file_conclave_v1_lease_proto_rawDescGZIP(), []int{1}
+}
+
 type GrantLeaseRequest struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
 	Namespace string                 `protobuf:"bytes,1,opt,name=namespace,proto3" json:"namespace,omitempty"`
@@ -37,7 +126,7 @@ type GrantLeaseRequest struct {
 
 func (x *GrantLeaseRequest) Reset() {
 	*x = GrantLeaseRequest{}
-	mi := &file_conclave_v1_lease_proto_msgTypes[0]
+	mi := &file_conclave_v1_lease_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -49,7 +138,7 @@ func (x *GrantLeaseRequest) String() string {
 func (*GrantLeaseRequest) ProtoMessage() {}
 
 func (x *GrantLeaseRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_v1_lease_proto_msgTypes[0]
+	mi := &file_conclave_v1_lease_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -62,7 +151,7 @@ func (x *GrantLeaseRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GrantLeaseRequest.ProtoReflect.Descriptor instead.
 func (*GrantLeaseRequest) Descriptor() ([]byte, []int) {
-	return file_conclave_v1_lease_proto_rawDescGZIP(), []int{0}
+	return file_conclave_v1_lease_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *GrantLeaseRequest) GetNamespace() string {
@@ -113,7 +202,7 @@ type GrantLeaseResponse struct {
 
 func (x *GrantLeaseResponse) Reset() {
 	*x = GrantLeaseResponse{}
-	mi := &file_conclave_v1_lease_proto_msgTypes[1]
+	mi := &file_conclave_v1_lease_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -125,7 +214,7 @@ func (x *GrantLeaseResponse) String() string {
 func (*GrantLeaseResponse) ProtoMessage() {}
 
 func (x *GrantLeaseResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_v1_lease_proto_msgTypes[1]
+	mi := &file_conclave_v1_lease_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -138,7 +227,7 @@ func (x *GrantLeaseResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GrantLeaseResponse.ProtoReflect.Descriptor instead.
 func (*GrantLeaseResponse) Descriptor() ([]byte, []int) {
-	return file_conclave_v1_lease_proto_rawDescGZIP(), []int{1}
+	return file_conclave_v1_lease_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *GrantLeaseResponse) GetLeaseId() int64 {
@@ -174,7 +263,7 @@ type RevokeLeaseRequest struct {
 
 func (x *RevokeLeaseRequest) Reset() {
 	*x = RevokeLeaseRequest{}
-	mi := &file_conclave_v1_lease_proto_msgTypes[2]
+	mi := &file_conclave_v1_lease_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -186,7 +275,7 @@ func (x *RevokeLeaseRequest) String() string {
 func (*RevokeLeaseRequest) ProtoMessage() {}
 
 func (x *RevokeLeaseRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_v1_lease_proto_msgTypes[2]
+	mi := &file_conclave_v1_lease_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -199,7 +288,7 @@ func (x *RevokeLeaseRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeLeaseRequest.ProtoReflect.Descriptor instead.
 func (*RevokeLeaseRequest) Descriptor() ([]byte, []int) {
-	return file_conclave_v1_lease_proto_rawDescGZIP(), []int{2}
+	return file_conclave_v1_lease_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *RevokeLeaseRequest) GetNamespace() string {
@@ -241,7 +330,7 @@ type RevokeLeaseResponse struct {
 
 func (x *RevokeLeaseResponse) Reset() {
 	*x = RevokeLeaseResponse{}
-	mi := &file_conclave_v1_lease_proto_msgTypes[3]
+	mi := &file_conclave_v1_lease_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -253,7 +342,7 @@ func (x *RevokeLeaseResponse) String() string {
 func (*RevokeLeaseResponse) ProtoMessage() {}
 
 func (x *RevokeLeaseResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_v1_lease_proto_msgTypes[3]
+	mi := &file_conclave_v1_lease_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -266,7 +355,7 @@ func (x *RevokeLeaseResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeLeaseResponse.ProtoReflect.Descriptor instead.
 func (*RevokeLeaseResponse) Descriptor() ([]byte, []int) {
-	return file_conclave_v1_lease_proto_rawDescGZIP(), []int{3}
+	return file_conclave_v1_lease_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *RevokeLeaseResponse) GetRevision() int64 {
@@ -295,7 +384,7 @@ type RenewLeaseRequest struct {
 
 func (x *RenewLeaseRequest) Reset() {
 	*x = RenewLeaseRequest{}
-	mi := &file_conclave_v1_lease_proto_msgTypes[4]
+	mi := &file_conclave_v1_lease_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -307,7 +396,7 @@ func (x *RenewLeaseRequest) String() string {
 func (*RenewLeaseRequest) ProtoMessage() {}
 
 func (x *RenewLeaseRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_v1_lease_proto_msgTypes[4]
+	mi := &file_conclave_v1_lease_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -320,7 +409,7 @@ func (x *RenewLeaseRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewLeaseRequest.ProtoReflect.Descriptor instead.
 func (*RenewLeaseRequest) Descriptor() ([]byte, []int) {
-	return file_conclave_v1_lease_proto_rawDescGZIP(), []int{4}
+	return file_conclave_v1_lease_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *RenewLeaseRequest) GetNamespace() string {
@@ -360,7 +449,7 @@ type RenewLeaseResponse struct {
 
 func (x *RenewLeaseResponse) Reset() {
 	*x = RenewLeaseResponse{}
-	mi := &file_conclave_v1_lease_proto_msgTypes[5]
+	mi := &file_conclave_v1_lease_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -372,7 +461,7 @@ func (x *RenewLeaseResponse) String() string {
 func (*RenewLeaseResponse) ProtoMessage() {}
 
 func (x *RenewLeaseResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_v1_lease_proto_msgTypes[5]
+	mi := &file_conclave_v1_lease_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -385,7 +474,7 @@ func (x *RenewLeaseResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewLeaseResponse.ProtoReflect.Descriptor instead.
 func (*RenewLeaseResponse) Descriptor() ([]byte, []int) {
-	return file_conclave_v1_lease_proto_rawDescGZIP(), []int{5}
+	return file_conclave_v1_lease_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *RenewLeaseResponse) GetTtl() *durationpb.Duration {
@@ -436,7 +525,7 @@ type GrantCheck struct {
 
 func (x *GrantCheck) Reset() {
 	*x = GrantCheck{}
-	mi := &file_conclave_v1_lease_proto_msgTypes[6]
+	mi := &file_conclave_v1_lease_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -448,7 +537,7 @@ func (x *GrantCheck) String() string {
 func (*GrantCheck) ProtoMessage() {}
 
 func (x *GrantCheck) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_v1_lease_proto_msgTypes[6]
+	mi := &file_conclave_v1_lease_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -461,7 +550,7 @@ func (x *GrantCheck) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GrantCheck.ProtoReflect.Descriptor instead.
 func (*GrantCheck) Descriptor() ([]byte, []int) {
-	return file_conclave_v1_lease_proto_rawDescGZIP(), []int{6}
+	return file_conclave_v1_lease_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *GrantCheck) GetLost() []*Lost {
@@ -491,7 +580,7 @@ type Lease struct {
 
 func (x *Lease) Reset() {
 	*x = Lease{}
-	mi := &file_conclave_v1_lease_proto_msgTypes[7]
+	mi := &file_conclave_v1_lease_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -503,7 +592,7 @@ func (x *Lease) String() string {
 func (*Lease) ProtoMessage() {}
 
 func (x *Lease) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_v1_lease_proto_msgTypes[7]
+	mi := &file_conclave_v1_lease_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -516,7 +605,7 @@ func (x *Lease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Lease.ProtoReflect.Descriptor instead.
 func (*Lease) Descriptor() ([]byte, []int) {
-	return file_conclave_v1_lease_proto_rawDescGZIP(), []int{7}
+	return file_conclave_v1_lease_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *Lease) GetLeaseId() int64 {
@@ -593,7 +682,7 @@ type GetLeaseRequest struct {
 
 func (x *GetLeaseRequest) Reset() {
 	*x = GetLeaseRequest{}
-	mi := &file_conclave_v1_lease_proto_msgTypes[8]
+	mi := &file_conclave_v1_lease_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -605,7 +694,7 @@ func (x *GetLeaseRequest) String() string {
 func (*GetLeaseRequest) ProtoMessage() {}
 
 func (x *GetLeaseRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_v1_lease_proto_msgTypes[8]
+	mi := &file_conclave_v1_lease_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -618,7 +707,7 @@ func (x *GetLeaseRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetLeaseRequest.ProtoReflect.Descriptor instead.
 func (*GetLeaseRequest) Descriptor() ([]byte, []int) {
-	return file_conclave_v1_lease_proto_rawDescGZIP(), []int{8}
+	return file_conclave_v1_lease_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *GetLeaseRequest) GetNamespace() string {
@@ -676,7 +765,7 @@ type GetLeaseResponse struct {
 
 func (x *GetLeaseResponse) Reset() {
 	*x = GetLeaseResponse{}
-	mi := &file_conclave_v1_lease_proto_msgTypes[9]
+	mi := &file_conclave_v1_lease_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -688,7 +777,7 @@ func (x *GetLeaseResponse) String() string {
 func (*GetLeaseResponse) ProtoMessage() {}
 
 func (x *GetLeaseResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_v1_lease_proto_msgTypes[9]
+	mi := &file_conclave_v1_lease_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -701,7 +790,7 @@ func (x *GetLeaseResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetLeaseResponse.ProtoReflect.Descriptor instead.
 func (*GetLeaseResponse) Descriptor() ([]byte, []int) {
-	return file_conclave_v1_lease_proto_rawDescGZIP(), []int{9}
+	return file_conclave_v1_lease_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *GetLeaseResponse) GetLease() *Lease {
@@ -745,7 +834,7 @@ type ListLeasesRequest struct {
 
 func (x *ListLeasesRequest) Reset() {
 	*x = ListLeasesRequest{}
-	mi := &file_conclave_v1_lease_proto_msgTypes[10]
+	mi := &file_conclave_v1_lease_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -757,7 +846,7 @@ func (x *ListLeasesRequest) String() string {
 func (*ListLeasesRequest) ProtoMessage() {}
 
 func (x *ListLeasesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_v1_lease_proto_msgTypes[10]
+	mi := &file_conclave_v1_lease_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -770,7 +859,7 @@ func (x *ListLeasesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListLeasesRequest.ProtoReflect.Descriptor instead.
 func (*ListLeasesRequest) Descriptor() ([]byte, []int) {
-	return file_conclave_v1_lease_proto_rawDescGZIP(), []int{10}
+	return file_conclave_v1_lease_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *ListLeasesRequest) GetNamespace() string {
@@ -804,7 +893,7 @@ type ListLeasesResponse struct {
 
 func (x *ListLeasesResponse) Reset() {
 	*x = ListLeasesResponse{}
-	mi := &file_conclave_v1_lease_proto_msgTypes[11]
+	mi := &file_conclave_v1_lease_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -816,7 +905,7 @@ func (x *ListLeasesResponse) String() string {
 func (*ListLeasesResponse) ProtoMessage() {}
 
 func (x *ListLeasesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_v1_lease_proto_msgTypes[11]
+	mi := &file_conclave_v1_lease_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -829,7 +918,7 @@ func (x *ListLeasesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListLeasesResponse.ProtoReflect.Descriptor instead.
 func (*ListLeasesResponse) Descriptor() ([]byte, []int) {
-	return file_conclave_v1_lease_proto_rawDescGZIP(), []int{11}
+	return file_conclave_v1_lease_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *ListLeasesResponse) GetLeases() []*Lease {
@@ -858,7 +947,7 @@ type WatchLeaseRequest struct {
 
 func (x *WatchLeaseRequest) Reset() {
 	*x = WatchLeaseRequest{}
-	mi := &file_conclave_v1_lease_proto_msgTypes[12]
+	mi := &file_conclave_v1_lease_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -870,7 +959,7 @@ func (x *WatchLeaseRequest) String() string {
 func (*WatchLeaseRequest) ProtoMessage() {}
 
 func (x *WatchLeaseRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_v1_lease_proto_msgTypes[12]
+	mi := &file_conclave_v1_lease_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -883,7 +972,7 @@ func (x *WatchLeaseRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchLeaseRequest.ProtoReflect.Descriptor instead.
 func (*WatchLeaseRequest) Descriptor() ([]byte, []int) {
-	return file_conclave_v1_lease_proto_rawDescGZIP(), []int{12}
+	return file_conclave_v1_lease_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *WatchLeaseRequest) GetNamespace() string {
@@ -927,7 +1016,7 @@ type Presence struct {
 
 func (x *Presence) Reset() {
 	*x = Presence{}
-	mi := &file_conclave_v1_lease_proto_msgTypes[13]
+	mi := &file_conclave_v1_lease_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -939,7 +1028,7 @@ func (x *Presence) String() string {
 func (*Presence) ProtoMessage() {}
 
 func (x *Presence) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_v1_lease_proto_msgTypes[13]
+	mi := &file_conclave_v1_lease_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -952,7 +1041,7 @@ func (x *Presence) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Presence.ProtoReflect.Descriptor instead.
 func (*Presence) Descriptor() ([]byte, []int) {
-	return file_conclave_v1_lease_proto_rawDescGZIP(), []int{13}
+	return file_conclave_v1_lease_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *Presence) GetId() uint64 {
@@ -1004,7 +1093,7 @@ type WatchLeaseResponse struct {
 
 func (x *WatchLeaseResponse) Reset() {
 	*x = WatchLeaseResponse{}
-	mi := &file_conclave_v1_lease_proto_msgTypes[14]
+	mi := &file_conclave_v1_lease_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1016,7 +1105,7 @@ func (x *WatchLeaseResponse) String() string {
 func (*WatchLeaseResponse) ProtoMessage() {}
 
 func (x *WatchLeaseResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_v1_lease_proto_msgTypes[14]
+	mi := &file_conclave_v1_lease_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1029,7 +1118,7 @@ func (x *WatchLeaseResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchLeaseResponse.ProtoReflect.Descriptor instead.
 func (*WatchLeaseResponse) Descriptor() ([]byte, []int) {
-	return file_conclave_v1_lease_proto_rawDescGZIP(), []int{14}
+	return file_conclave_v1_lease_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *WatchLeaseResponse) GetLost() []*Lost {
@@ -1068,7 +1157,7 @@ type Attachment struct {
 
 func (x *Attachment) Reset() {
 	*x = Attachment{}
-	mi := &file_conclave_v1_lease_proto_msgTypes[15]
+	mi := &file_conclave_v1_lease_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1080,7 +1169,7 @@ func (x *Attachment) String() string {
 func (*Attachment) ProtoMessage() {}
 
 func (x *Attachment) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_v1_lease_proto_msgTypes[15]
+	mi := &file_conclave_v1_lease_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1093,7 +1182,7 @@ func (x *Attachment) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Attachment.ProtoReflect.Descriptor instead.
 func (*Attachment) Descriptor() ([]byte, []int) {
-	return file_conclave_v1_lease_proto_rawDescGZIP(), []int{15}
+	return file_conclave_v1_lease_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *Attachment) GetNode() string {
@@ -1121,7 +1210,11 @@ var File_conclave_v1_lease_proto protoreflect.FileDescriptor
 
 const file_conclave_v1_lease_proto_rawDesc = "" +
 	"\n" +
-	"\x17conclave/v1/lease.proto\x12\vconclave.v1\x1a\x17conclave/v1/types.proto\x1a\x1egoogle/protobuf/duration.proto\"\xd7\x01\n" +
+	"\x17conclave/v1/lease.proto\x12\vconclave.v1\x1a\x17conclave/v1/types.proto\x1a\x1egoogle/protobuf/duration.proto\"f\n" +
+	"\x14CancelRequestRequest\x12\x1c\n" +
+	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x120\n" +
+	"\arequest\x18\x02 \x01(\v2\x16.conclave.v1.RequestIdR\arequest\"\x17\n" +
+	"\x15CancelRequestResponse\"\xd7\x01\n" +
 	"\x11GrantLeaseRequest\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x125\n" +
 	"\n" +
@@ -1207,13 +1300,14 @@ const file_conclave_v1_lease_proto_rawDesc = "" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x1b\n" +
 	"\tonly_node\x18\x02 \x01(\bR\bonlyNode\x12\x1d\n" +
 	"\n" +
-	"cluster_id\x18\x03 \x01(\x04R\tclusterId2\xf1\x03\n" +
+	"cluster_id\x18\x03 \x01(\x04R\tclusterId2\xc9\x04\n" +
 	"\fLeaseService\x12M\n" +
 	"\n" +
 	"GrantLease\x12\x1e.conclave.v1.GrantLeaseRequest\x1a\x1f.conclave.v1.GrantLeaseResponse\x12P\n" +
 	"\vRevokeLease\x12\x1f.conclave.v1.RevokeLeaseRequest\x1a .conclave.v1.RevokeLeaseResponse\x12M\n" +
 	"\n" +
-	"RenewLease\x12\x1e.conclave.v1.RenewLeaseRequest\x1a\x1f.conclave.v1.RenewLeaseResponse\x12L\n" +
+	"RenewLease\x12\x1e.conclave.v1.RenewLeaseRequest\x1a\x1f.conclave.v1.RenewLeaseResponse\x12V\n" +
+	"\rCancelRequest\x12!.conclave.v1.CancelRequestRequest\x1a\".conclave.v1.CancelRequestResponse\x12L\n" +
 	"\bGetLease\x12\x1c.conclave.v1.GetLeaseRequest\x1a\x1d.conclave.v1.GetLeaseResponse\"\x03\x90\x02\x01\x12R\n" +
 	"\n" +
 	"ListLeases\x12\x1e.conclave.v1.ListLeasesRequest\x1a\x1f.conclave.v1.ListLeasesResponse\"\x03\x90\x02\x01\x12O\n" +
@@ -1234,70 +1328,75 @@ func file_conclave_v1_lease_proto_rawDescGZIP() []byte {
 	return file_conclave_v1_lease_proto_rawDescData
 }
 
-var file_conclave_v1_lease_proto_msgTypes = make([]protoimpl.MessageInfo, 16)
+var file_conclave_v1_lease_proto_msgTypes = make([]protoimpl.MessageInfo, 18)
 var file_conclave_v1_lease_proto_goTypes = []any{
-	(*GrantLeaseRequest)(nil),   // 0: conclave.v1.GrantLeaseRequest
-	(*GrantLeaseResponse)(nil),  // 1: conclave.v1.GrantLeaseResponse
-	(*RevokeLeaseRequest)(nil),  // 2: conclave.v1.RevokeLeaseRequest
-	(*RevokeLeaseResponse)(nil), // 3: conclave.v1.RevokeLeaseResponse
-	(*RenewLeaseRequest)(nil),   // 4: conclave.v1.RenewLeaseRequest
-	(*RenewLeaseResponse)(nil),  // 5: conclave.v1.RenewLeaseResponse
-	(*GrantCheck)(nil),          // 6: conclave.v1.GrantCheck
-	(*Lease)(nil),               // 7: conclave.v1.Lease
-	(*GetLeaseRequest)(nil),     // 8: conclave.v1.GetLeaseRequest
-	(*GetLeaseResponse)(nil),    // 9: conclave.v1.GetLeaseResponse
-	(*ListLeasesRequest)(nil),   // 10: conclave.v1.ListLeasesRequest
-	(*ListLeasesResponse)(nil),  // 11: conclave.v1.ListLeasesResponse
-	(*WatchLeaseRequest)(nil),   // 12: conclave.v1.WatchLeaseRequest
-	(*Presence)(nil),            // 13: conclave.v1.Presence
-	(*WatchLeaseResponse)(nil),  // 14: conclave.v1.WatchLeaseResponse
-	(*Attachment)(nil),          // 15: conclave.v1.Attachment
-	(*RequestId)(nil),           // 16: conclave.v1.RequestId
-	(*durationpb.Duration)(nil), // 17: google.protobuf.Duration
-	(*Card)(nil),                // 18: conclave.v1.Card
-	(*Grant)(nil),               // 19: conclave.v1.Grant
-	(*Lost)(nil),                // 20: conclave.v1.Lost
+	(*CancelRequestRequest)(nil),  // 0: conclave.v1.CancelRequestRequest
+	(*CancelRequestResponse)(nil), // 1: conclave.v1.CancelRequestResponse
+	(*GrantLeaseRequest)(nil),     // 2: conclave.v1.GrantLeaseRequest
+	(*GrantLeaseResponse)(nil),    // 3: conclave.v1.GrantLeaseResponse
+	(*RevokeLeaseRequest)(nil),    // 4: conclave.v1.RevokeLeaseRequest
+	(*RevokeLeaseResponse)(nil),   // 5: conclave.v1.RevokeLeaseResponse
+	(*RenewLeaseRequest)(nil),     // 6: conclave.v1.RenewLeaseRequest
+	(*RenewLeaseResponse)(nil),    // 7: conclave.v1.RenewLeaseResponse
+	(*GrantCheck)(nil),            // 8: conclave.v1.GrantCheck
+	(*Lease)(nil),                 // 9: conclave.v1.Lease
+	(*GetLeaseRequest)(nil),       // 10: conclave.v1.GetLeaseRequest
+	(*GetLeaseResponse)(nil),      // 11: conclave.v1.GetLeaseResponse
+	(*ListLeasesRequest)(nil),     // 12: conclave.v1.ListLeasesRequest
+	(*ListLeasesResponse)(nil),    // 13: conclave.v1.ListLeasesResponse
+	(*WatchLeaseRequest)(nil),     // 14: conclave.v1.WatchLeaseRequest
+	(*Presence)(nil),              // 15: conclave.v1.Presence
+	(*WatchLeaseResponse)(nil),    // 16: conclave.v1.WatchLeaseResponse
+	(*Attachment)(nil),            // 17: conclave.v1.Attachment
+	(*RequestId)(nil),             // 18: conclave.v1.RequestId
+	(*durationpb.Duration)(nil),   // 19: google.protobuf.Duration
+	(*Card)(nil),                  // 20: conclave.v1.Card
+	(*Grant)(nil),                 // 21: conclave.v1.Grant
+	(*Lost)(nil),                  // 22: conclave.v1.Lost
 }
 var file_conclave_v1_lease_proto_depIdxs = []int32{
-	16, // 0: conclave.v1.GrantLeaseRequest.request_id:type_name -> conclave.v1.RequestId
-	17, // 1: conclave.v1.GrantLeaseRequest.ttl:type_name -> google.protobuf.Duration
-	18, // 2: conclave.v1.GrantLeaseRequest.card:type_name -> conclave.v1.Card
-	17, // 3: conclave.v1.GrantLeaseResponse.ttl:type_name -> google.protobuf.Duration
-	16, // 4: conclave.v1.RevokeLeaseRequest.request_id:type_name -> conclave.v1.RequestId
-	19, // 5: conclave.v1.RenewLeaseRequest.check:type_name -> conclave.v1.Grant
-	17, // 6: conclave.v1.RenewLeaseResponse.ttl:type_name -> google.protobuf.Duration
-	6,  // 7: conclave.v1.RenewLeaseResponse.checked:type_name -> conclave.v1.GrantCheck
-	20, // 8: conclave.v1.GrantCheck.lost:type_name -> conclave.v1.Lost
-	17, // 9: conclave.v1.Lease.ttl:type_name -> google.protobuf.Duration
-	17, // 10: conclave.v1.Lease.remaining:type_name -> google.protobuf.Duration
-	18, // 11: conclave.v1.Lease.card:type_name -> conclave.v1.Card
-	17, // 12: conclave.v1.Lease.release_on_disconnect:type_name -> google.protobuf.Duration
-	19, // 13: conclave.v1.GetLeaseRequest.check:type_name -> conclave.v1.Grant
-	7,  // 14: conclave.v1.GetLeaseResponse.lease:type_name -> conclave.v1.Lease
-	6,  // 15: conclave.v1.GetLeaseResponse.checked:type_name -> conclave.v1.GrantCheck
-	19, // 16: conclave.v1.GetLeaseResponse.grants:type_name -> conclave.v1.Grant
-	7,  // 17: conclave.v1.ListLeasesResponse.leases:type_name -> conclave.v1.Lease
-	13, // 18: conclave.v1.WatchLeaseRequest.presence:type_name -> conclave.v1.Presence
-	17, // 19: conclave.v1.Presence.release_on_disconnect:type_name -> google.protobuf.Duration
-	20, // 20: conclave.v1.WatchLeaseResponse.lost:type_name -> conclave.v1.Lost
-	15, // 21: conclave.v1.WatchLeaseResponse.attached:type_name -> conclave.v1.Attachment
-	0,  // 22: conclave.v1.LeaseService.GrantLease:input_type -> conclave.v1.GrantLeaseRequest
-	2,  // 23: conclave.v1.LeaseService.RevokeLease:input_type -> conclave.v1.RevokeLeaseRequest
-	4,  // 24: conclave.v1.LeaseService.RenewLease:input_type -> conclave.v1.RenewLeaseRequest
-	8,  // 25: conclave.v1.LeaseService.GetLease:input_type -> conclave.v1.GetLeaseRequest
-	10, // 26: conclave.v1.LeaseService.ListLeases:input_type -> conclave.v1.ListLeasesRequest
-	12, // 27: conclave.v1.LeaseService.WatchLease:input_type -> conclave.v1.WatchLeaseRequest
-	1,  // 28: conclave.v1.LeaseService.GrantLease:output_type -> conclave.v1.GrantLeaseResponse
-	3,  // 29: conclave.v1.LeaseService.RevokeLease:output_type -> conclave.v1.RevokeLeaseResponse
-	5,  // 30: conclave.v1.LeaseService.RenewLease:output_type -> conclave.v1.RenewLeaseResponse
-	9,  // 31: conclave.v1.LeaseService.GetLease:output_type -> conclave.v1.GetLeaseResponse
-	11, // 32: conclave.v1.LeaseService.ListLeases:output_type -> conclave.v1.ListLeasesResponse
-	14, // 33: conclave.v1.LeaseService.WatchLease:output_type -> conclave.v1.WatchLeaseResponse
-	28, // [28:34] is the sub-list for method output_type
-	22, // [22:28] is the sub-list for method input_type
-	22, // [22:22] is the sub-list for extension type_name
-	22, // [22:22] is the sub-list for extension extendee
-	0,  // [0:22] is the sub-list for field type_name
+	18, // 0: conclave.v1.CancelRequestRequest.request:type_name -> conclave.v1.RequestId
+	18, // 1: conclave.v1.GrantLeaseRequest.request_id:type_name -> conclave.v1.RequestId
+	19, // 2: conclave.v1.GrantLeaseRequest.ttl:type_name -> google.protobuf.Duration
+	20, // 3: conclave.v1.GrantLeaseRequest.card:type_name -> conclave.v1.Card
+	19, // 4: conclave.v1.GrantLeaseResponse.ttl:type_name -> google.protobuf.Duration
+	18, // 5: conclave.v1.RevokeLeaseRequest.request_id:type_name -> conclave.v1.RequestId
+	21, // 6: conclave.v1.RenewLeaseRequest.check:type_name -> conclave.v1.Grant
+	19, // 7: conclave.v1.RenewLeaseResponse.ttl:type_name -> google.protobuf.Duration
+	8,  // 8: conclave.v1.RenewLeaseResponse.checked:type_name -> conclave.v1.GrantCheck
+	22, // 9: conclave.v1.GrantCheck.lost:type_name -> conclave.v1.Lost
+	19, // 10: conclave.v1.Lease.ttl:type_name -> google.protobuf.Duration
+	19, // 11: conclave.v1.Lease.remaining:type_name -> google.protobuf.Duration
+	20, // 12: conclave.v1.Lease.card:type_name -> conclave.v1.Card
+	19, // 13: conclave.v1.Lease.release_on_disconnect:type_name -> google.protobuf.Duration
+	21, // 14: conclave.v1.GetLeaseRequest.check:type_name -> conclave.v1.Grant
+	9,  // 15: conclave.v1.GetLeaseResponse.lease:type_name -> conclave.v1.Lease
+	8,  // 16: conclave.v1.GetLeaseResponse.checked:type_name -> conclave.v1.GrantCheck
+	21, // 17: conclave.v1.GetLeaseResponse.grants:type_name -> conclave.v1.Grant
+	9,  // 18: conclave.v1.ListLeasesResponse.leases:type_name -> conclave.v1.Lease
+	15, // 19: conclave.v1.WatchLeaseRequest.presence:type_name -> conclave.v1.Presence
+	19, // 20: conclave.v1.Presence.release_on_disconnect:type_name -> google.protobuf.Duration
+	22, // 21: conclave.v1.WatchLeaseResponse.lost:type_name -> conclave.v1.Lost
+	17, // 22: conclave.v1.WatchLeaseResponse.attached:type_name -> conclave.v1.Attachment
+	2,  // 23: conclave.v1.LeaseService.GrantLease:input_type -> conclave.v1.GrantLeaseRequest
+	4,  // 24: conclave.v1.LeaseService.RevokeLease:input_type -> conclave.v1.RevokeLeaseRequest
+	6,  // 25: conclave.v1.LeaseService.RenewLease:input_type -> conclave.v1.RenewLeaseRequest
+	0,  // 26: conclave.v1.LeaseService.CancelRequest:input_type -> conclave.v1.CancelRequestRequest
+	10, // 27: conclave.v1.LeaseService.GetLease:input_type -> conclave.v1.GetLeaseRequest
+	12, // 28: conclave.v1.LeaseService.ListLeases:input_type -> conclave.v1.ListLeasesRequest
+	14, // 29: conclave.v1.LeaseService.WatchLease:input_type -> conclave.v1.WatchLeaseRequest
+	3,  // 30: conclave.v1.LeaseService.GrantLease:output_type -> conclave.v1.GrantLeaseResponse
+	5,  // 31: conclave.v1.LeaseService.RevokeLease:output_type -> conclave.v1.RevokeLeaseResponse
+	7,  // 32: conclave.v1.LeaseService.RenewLease:output_type -> conclave.v1.RenewLeaseResponse
+	1,  // 33: conclave.v1.LeaseService.CancelRequest:output_type -> conclave.v1.CancelRequestResponse
+	11, // 34: conclave.v1.LeaseService.GetLease:output_type -> conclave.v1.GetLeaseResponse
+	13, // 35: conclave.v1.LeaseService.ListLeases:output_type -> conclave.v1.ListLeasesResponse
+	16, // 36: conclave.v1.LeaseService.WatchLease:output_type -> conclave.v1.WatchLeaseResponse
+	30, // [30:37] is the sub-list for method output_type
+	23, // [23:30] is the sub-list for method input_type
+	23, // [23:23] is the sub-list for extension type_name
+	23, // [23:23] is the sub-list for extension extendee
+	0,  // [0:23] is the sub-list for field type_name
 }
 
 func init() { file_conclave_v1_lease_proto_init() }
@@ -1312,7 +1411,7 @@ func file_conclave_v1_lease_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_conclave_v1_lease_proto_rawDesc), len(file_conclave_v1_lease_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   16,
+			NumMessages:   18,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

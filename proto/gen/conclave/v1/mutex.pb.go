@@ -41,7 +41,11 @@ type AcquireMutexRequest struct {
 	Card      *Card                `protobuf:"bytes,9,opt,name=card,proto3" json:"card,omitempty"`
 	// The holds that the caller does not release before this wait has ended. A wait that
 	// could never end is refused (ERROR_REASON_DEADLOCK).
-	Keeps         []*HoldRef `protobuf:"bytes,10,rep,name=keeps,proto3" json:"keeps,omitempty"`
+	Keeps []*HoldRef `protobuf:"bytes,10,rep,name=keeps,proto3" json:"keeps,omitempty"`
+	// The request is a holder of its own: it waits for the other requests of its session as for those of any other,
+	// and is reentrant only for a hold in keeps. It needs a request_id, by which CancelRequest cancels it.
+	// Otherwise the session is the holder, and its second request fails.
+	Separate      bool `protobuf:"varint,11,opt,name=separate,proto3" json:"separate,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -146,13 +150,22 @@ func (x *AcquireMutexRequest) GetKeeps() []*HoldRef {
 	return nil
 }
 
+func (x *AcquireMutexRequest) GetSeparate() bool {
+	if x != nil {
+		return x.Separate
+	}
+	return false
+}
+
 type AcquireMutexResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Token int64                  `protobuf:"varint,1,opt,name=token,proto3" json:"token,omitempty"`
 	// How many times the session now holds it.
 	Count int64 `protobuf:"varint,2,opt,name=count,proto3" json:"count,omitempty"`
 	// The place in line that it waited in; 0 if it did not wait.
-	Ticket        int64 `protobuf:"varint,3,opt,name=ticket,proto3" json:"ticket,omitempty"`
+	Ticket int64 `protobuf:"varint,3,opt,name=ticket,proto3" json:"ticket,omitempty"`
+	// This is the stored response to a retry, and the grant has ended since. GetLease can tell why.
+	Lost          bool `protobuf:"varint,4,opt,name=lost,proto3" json:"lost,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -206,6 +219,13 @@ func (x *AcquireMutexResponse) GetTicket() int64 {
 		return x.Ticket
 	}
 	return 0
+}
+
+func (x *AcquireMutexResponse) GetLost() bool {
+	if x != nil {
+		return x.Lost
+	}
+	return false
 }
 
 type ReleaseMutexRequest struct {
@@ -1319,7 +1339,7 @@ type AcquireLocksRequest struct {
 	Parts []*LockPart `protobuf:"bytes,3,rep,name=parts,proto3" json:"parts,omitempty"`
 	// The session that will hold them.
 	LeaseId int64 `protobuf:"varint,4,opt,name=lease_id,json=leaseId,proto3" json:"lease_id,omitempty"`
-	// A number that the session has not used yet, for CancelLocks.
+	// A number that the session has not used yet, for CancelLocks. A separate request needs none.
 	Ask uint64 `protobuf:"varint,5,opt,name=ask,proto3" json:"ask,omitempty"`
 	// As for AcquireMutex.
 	Wait          *durationpb.Duration `protobuf:"bytes,6,opt,name=wait,proto3" json:"wait,omitempty"`
@@ -1327,6 +1347,7 @@ type AcquireLocksRequest struct {
 	LockDelay     *durationpb.Duration `protobuf:"bytes,8,opt,name=lock_delay,json=lockDelay,proto3" json:"lock_delay,omitempty"`
 	Card          *Card                `protobuf:"bytes,9,opt,name=card,proto3" json:"card,omitempty"`
 	Keeps         []*HoldRef           `protobuf:"bytes,10,rep,name=keeps,proto3" json:"keeps,omitempty"`
+	Separate      bool                 `protobuf:"varint,11,opt,name=separate,proto3" json:"separate,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1431,13 +1452,22 @@ func (x *AcquireLocksRequest) GetKeeps() []*HoldRef {
 	return nil
 }
 
+func (x *AcquireLocksRequest) GetSeparate() bool {
+	if x != nil {
+		return x.Separate
+	}
+	return false
+}
+
 type AcquireLocksResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Token int64                  `protobuf:"varint,1,opt,name=token,proto3" json:"token,omitempty"`
 	// The slot in each of the parts, the lowest that was free; 0 for a mutex held alone.
 	Slots []uint32 `protobuf:"varint,2,rep,packed,name=slots,proto3" json:"slots,omitempty"`
 	// The place in line that it waited in; 0 if it did not wait.
-	Ticket        int64 `protobuf:"varint,3,opt,name=ticket,proto3" json:"ticket,omitempty"`
+	Ticket int64 `protobuf:"varint,3,opt,name=ticket,proto3" json:"ticket,omitempty"`
+	// As for AcquireMutex, if any of the holds has ended.
+	Lost          bool `protobuf:"varint,4,opt,name=lost,proto3" json:"lost,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1491,6 +1521,13 @@ func (x *AcquireLocksResponse) GetTicket() int64 {
 		return x.Ticket
 	}
 	return 0
+}
+
+func (x *AcquireLocksResponse) GetLost() bool {
+	if x != nil {
+		return x.Lost
+	}
+	return false
 }
 
 type ReleaseLocksRequest struct {
@@ -1742,6 +1779,7 @@ type ChangeLockRequest struct {
 	// As for AcquireLocks.
 	Ask           uint64     `protobuf:"varint,7,opt,name=ask,proto3" json:"ask,omitempty"`
 	Keeps         []*HoldRef `protobuf:"bytes,8,rep,name=keeps,proto3" json:"keeps,omitempty"`
+	Separate      bool       `protobuf:"varint,9,opt,name=separate,proto3" json:"separate,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1832,10 +1870,19 @@ func (x *ChangeLockRequest) GetKeeps() []*HoldRef {
 	return nil
 }
 
+func (x *ChangeLockRequest) GetSeparate() bool {
+	if x != nil {
+		return x.Separate
+	}
+	return false
+}
+
 type ChangeLockResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The only holder has a new token, in slot 0.
-	Token         int64 `protobuf:"varint,1,opt,name=token,proto3" json:"token,omitempty"`
+	Token int64 `protobuf:"varint,1,opt,name=token,proto3" json:"token,omitempty"`
+	// As for AcquireMutex, after an upgrade.
+	Lost          bool `protobuf:"varint,2,opt,name=lost,proto3" json:"lost,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1875,6 +1922,13 @@ func (x *ChangeLockResponse) GetToken() int64 {
 		return x.Token
 	}
 	return 0
+}
+
+func (x *ChangeLockResponse) GetLost() bool {
+	if x != nil {
+		return x.Lost
+	}
+	return false
 }
 
 type SetMutexLimitRequest struct {
@@ -2003,7 +2057,7 @@ var File_conclave_v1_mutex_proto protoreflect.FileDescriptor
 
 const file_conclave_v1_mutex_proto_rawDesc = "" +
 	"\n" +
-	"\x17conclave/v1/mutex.proto\x12\vconclave.v1\x1a\x17conclave/v1/types.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\x96\x03\n" +
+	"\x17conclave/v1/mutex.proto\x12\vconclave.v1\x1a\x17conclave/v1/types.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xb2\x03\n" +
 	"\x13AcquireMutexRequest\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x125\n" +
 	"\n" +
@@ -2017,11 +2071,13 @@ const file_conclave_v1_mutex_proto_rawDesc = "" +
 	"lock_delay\x18\b \x01(\v2\x19.google.protobuf.DurationR\tlockDelay\x12%\n" +
 	"\x04card\x18\t \x01(\v2\x11.conclave.v1.CardR\x04card\x12*\n" +
 	"\x05keeps\x18\n" +
-	" \x03(\v2\x14.conclave.v1.HoldRefR\x05keeps\"Z\n" +
+	" \x03(\v2\x14.conclave.v1.HoldRefR\x05keeps\x12\x1a\n" +
+	"\bseparate\x18\v \x01(\bR\bseparate\"n\n" +
 	"\x14AcquireMutexResponse\x12\x14\n" +
 	"\x05token\x18\x01 \x01(\x03R\x05token\x12\x14\n" +
 	"\x05count\x18\x02 \x01(\x03R\x05count\x12\x16\n" +
-	"\x06ticket\x18\x03 \x01(\x03R\x06ticket\"\x94\x01\n" +
+	"\x06ticket\x18\x03 \x01(\x03R\x06ticket\x12\x12\n" +
+	"\x04lost\x18\x04 \x01(\bR\x04lost\"\x94\x01\n" +
 	"\x13ReleaseMutexRequest\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x125\n" +
 	"\n" +
@@ -2115,7 +2171,7 @@ const file_conclave_v1_mutex_proto_rawDesc = "" +
 	"\x04room\x18\x03 \x01(\x03R\x04room\x12\x1e\n" +
 	"\n" +
 	"upgradable\x18\x04 \x01(\bR\n" +
-	"upgradable\"\xa3\x03\n" +
+	"upgradable\"\xbf\x03\n" +
 	"\x13AcquireLocksRequest\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x125\n" +
 	"\n" +
@@ -2129,11 +2185,13 @@ const file_conclave_v1_mutex_proto_rawDesc = "" +
 	"lock_delay\x18\b \x01(\v2\x19.google.protobuf.DurationR\tlockDelay\x12%\n" +
 	"\x04card\x18\t \x01(\v2\x11.conclave.v1.CardR\x04card\x12*\n" +
 	"\x05keeps\x18\n" +
-	" \x03(\v2\x14.conclave.v1.HoldRefR\x05keeps\"Z\n" +
+	" \x03(\v2\x14.conclave.v1.HoldRefR\x05keeps\x12\x1a\n" +
+	"\bseparate\x18\v \x01(\bR\bseparate\"n\n" +
 	"\x14AcquireLocksResponse\x12\x14\n" +
 	"\x05token\x18\x01 \x01(\x03R\x05token\x12\x14\n" +
 	"\x05slots\x18\x02 \x03(\rR\x05slots\x12\x16\n" +
-	"\x06ticket\x18\x03 \x01(\x03R\x06ticket\"\x96\x01\n" +
+	"\x06ticket\x18\x03 \x01(\x03R\x06ticket\x12\x12\n" +
+	"\x04lost\x18\x04 \x01(\bR\x04lost\"\x96\x01\n" +
 	"\x13ReleaseLocksRequest\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x125\n" +
 	"\n" +
@@ -2150,7 +2208,7 @@ const file_conclave_v1_mutex_proto_rawDesc = "" +
 	"\x03ask\x18\x04 \x01(\x04R\x03ask\x12\x14\n" +
 	"\x05names\x18\x05 \x03(\tR\x05names\"1\n" +
 	"\x13CancelLocksResponse\x12\x1a\n" +
-	"\breleased\x18\x01 \x01(\bR\breleased\"\xb8\x02\n" +
+	"\breleased\x18\x01 \x01(\bR\breleased\"\xd4\x02\n" +
 	"\x11ChangeLockRequest\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x125\n" +
 	"\n" +
@@ -2160,9 +2218,11 @@ const file_conclave_v1_mutex_proto_rawDesc = "" +
 	"\x04wait\x18\x05 \x01(\v2\x19.google.protobuf.DurationR\x04wait\x12!\n" +
 	"\fwait_forever\x18\x06 \x01(\bR\vwaitForever\x12\x10\n" +
 	"\x03ask\x18\a \x01(\x04R\x03ask\x12*\n" +
-	"\x05keeps\x18\b \x03(\v2\x14.conclave.v1.HoldRefR\x05keeps\"*\n" +
+	"\x05keeps\x18\b \x03(\v2\x14.conclave.v1.HoldRefR\x05keeps\x12\x1a\n" +
+	"\bseparate\x18\t \x01(\bR\bseparate\">\n" +
 	"\x12ChangeLockResponse\x12\x14\n" +
-	"\x05token\x18\x01 \x01(\x03R\x05token\"\xad\x01\n" +
+	"\x05token\x18\x01 \x01(\x03R\x05token\x12\x12\n" +
+	"\x04lost\x18\x02 \x01(\bR\x04lost\"\xad\x01\n" +
 	"\x14SetMutexLimitRequest\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x125\n" +
 	"\n" +

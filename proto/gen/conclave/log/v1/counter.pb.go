@@ -380,8 +380,10 @@ type AwaitCounter struct {
 	AtLeast int64                  `protobuf:"varint,2,opt,name=at_least,json=atLeast,proto3" json:"at_least,omitempty"`
 	LeaseId int64                  `protobuf:"varint,3,opt,name=lease_id,json=leaseId,proto3" json:"lease_id,omitempty"`
 	// Below 0: as long as the session lives.
-	WaitMs        int64 `protobuf:"varint,4,opt,name=wait_ms,json=waitMs,proto3" json:"wait_ms,omitempty"`
-	Card          *Card `protobuf:"bytes,5,opt,name=card,proto3" json:"card,omitempty"`
+	WaitMs int64 `protobuf:"varint,4,opt,name=wait_ms,json=waitMs,proto3" json:"wait_ms,omitempty"`
+	Card   *Card `protobuf:"bytes,5,opt,name=card,proto3" json:"card,omitempty"`
+	// Other requests of the session may wait for the same value.
+	Separate      bool `protobuf:"varint,6,opt,name=separate,proto3" json:"separate,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -449,6 +451,13 @@ func (x *AwaitCounter) GetCard() *Card {
 		return x.Card
 	}
 	return nil
+}
+
+func (x *AwaitCounter) GetSeparate() bool {
+	if x != nil {
+		return x.Separate
+	}
+	return false
 }
 
 type AwaitCounterResult struct {
@@ -776,13 +785,14 @@ const file_conclave_log_v1_counter_proto_rawDesc = "" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05count\x18\x02 \x01(\x03R\x05count\"%\n" +
 	"\rTakeIdsResult\x12\x14\n" +
-	"\x05first\x18\x01 \x01(\x03R\x05first\"\x9c\x01\n" +
+	"\x05first\x18\x01 \x01(\x03R\x05first\"\xc2\x01\n" +
 	"\fAwaitCounter\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x19\n" +
 	"\bat_least\x18\x02 \x01(\x03R\aatLeast\x12\x19\n" +
 	"\blease_id\x18\x03 \x01(\x03R\aleaseId\x12\x17\n" +
 	"\await_ms\x18\x04 \x01(\x03R\x06waitMs\x12)\n" +
-	"\x04card\x18\x05 \x01(\v2\x15.conclave.log.v1.CardR\x04card\"B\n" +
+	"\x04card\x18\x05 \x01(\v2\x15.conclave.log.v1.CardR\x04card\x12$\n" +
+	"\bseparate\x18\x06 \x01(\bB\b\xaa\xf4\xbc\x8e\f\x02\b\x12R\bseparate\"B\n" +
 	"\x12AwaitCounterResult\x12\x14\n" +
 	"\x05value\x18\x01 \x01(\x03R\x05value\x12\x16\n" +
 	"\x06ticket\x18\x02 \x01(\x03R\x06ticket\"o\n" +

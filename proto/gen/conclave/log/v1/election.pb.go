@@ -30,8 +30,10 @@ type Campaign struct {
 	Value    []byte                 `protobuf:"bytes,3,opt,name=value,proto3" json:"value,omitempty"`
 	Priority int32                  `protobuf:"varint,4,opt,name=priority,proto3" json:"priority,omitempty"`
 	// 0: do not wait. Below 0: wait as long as the session lives.
-	WaitMs        int64 `protobuf:"varint,5,opt,name=wait_ms,json=waitMs,proto3" json:"wait_ms,omitempty"`
-	Card          *Card `protobuf:"bytes,6,opt,name=card,proto3" json:"card,omitempty"`
+	WaitMs int64 `protobuf:"varint,5,opt,name=wait_ms,json=waitMs,proto3" json:"wait_ms,omitempty"`
+	Card   *Card `protobuf:"bytes,6,opt,name=card,proto3" json:"card,omitempty"`
+	// The session's other requests count as those of other sessions.
+	Separate      bool `protobuf:"varint,7,opt,name=separate,proto3" json:"separate,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -106,6 +108,13 @@ func (x *Campaign) GetCard() *Card {
 		return x.Card
 	}
 	return nil
+}
+
+func (x *Campaign) GetSeparate() bool {
+	if x != nil {
+		return x.Separate
+	}
+	return false
 }
 
 type CampaignResult struct {
@@ -641,14 +650,15 @@ var File_conclave_log_v1_election_proto protoreflect.FileDescriptor
 
 const file_conclave_log_v1_election_proto_rawDesc = "" +
 	"\n" +
-	"\x1econclave/log/v1/election.proto\x12\x0fconclave.log.v1\x1a\x1bconclave/log/v1/types.proto\"\xaf\x01\n" +
+	"\x1econclave/log/v1/election.proto\x12\x0fconclave.log.v1\x1a\x1bconclave/log/v1/marks.proto\x1a\x1bconclave/log/v1/types.proto\"\xd5\x01\n" +
 	"\bCampaign\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x19\n" +
 	"\blease_id\x18\x02 \x01(\x03R\aleaseId\x12\x14\n" +
 	"\x05value\x18\x03 \x01(\fR\x05value\x12\x1a\n" +
 	"\bpriority\x18\x04 \x01(\x05R\bpriority\x12\x17\n" +
 	"\await_ms\x18\x05 \x01(\x03R\x06waitMs\x12)\n" +
-	"\x04card\x18\x06 \x01(\v2\x15.conclave.log.v1.CardR\x04card\"X\n" +
+	"\x04card\x18\x06 \x01(\v2\x15.conclave.log.v1.CardR\x04card\x12$\n" +
+	"\bseparate\x18\a \x01(\bB\b\xaa\xf4\xbc\x8e\f\x02\b\x12R\bseparate\"X\n" +
 	"\x0eCampaignResult\x12\x12\n" +
 	"\x04term\x18\x01 \x01(\x03R\x04term\x12\x16\n" +
 	"\x06ticket\x18\x02 \x01(\x03R\x06ticket\x12\x1a\n" +
@@ -727,6 +737,7 @@ func file_conclave_log_v1_election_proto_init() {
 	if File_conclave_log_v1_election_proto != nil {
 		return
 	}
+	file_conclave_log_v1_marks_proto_init()
 	file_conclave_log_v1_types_proto_init()
 	type x struct{}
 	out := protoimpl.TypeBuilder{

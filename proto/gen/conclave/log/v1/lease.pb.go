@@ -668,6 +668,95 @@ func (x *ExpireTimersResult) GetDisconnectedLeaseIds() []int64 {
 	return nil
 }
 
+// CancelRequest undoes a request, and replaces its stored result by a rejection.
+type CancelRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Client        string                 `protobuf:"bytes,1,opt,name=client,proto3" json:"client,omitempty"`
+	Sequence      uint64                 `protobuf:"varint,2,opt,name=sequence,proto3" json:"sequence,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CancelRequest) Reset() {
+	*x = CancelRequest{}
+	mi := &file_conclave_log_v1_lease_proto_msgTypes[11]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CancelRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CancelRequest) ProtoMessage() {}
+
+func (x *CancelRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_conclave_log_v1_lease_proto_msgTypes[11]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CancelRequest.ProtoReflect.Descriptor instead.
+func (*CancelRequest) Descriptor() ([]byte, []int) {
+	return file_conclave_log_v1_lease_proto_rawDescGZIP(), []int{11}
+}
+
+func (x *CancelRequest) GetClient() string {
+	if x != nil {
+		return x.Client
+	}
+	return ""
+}
+
+func (x *CancelRequest) GetSequence() uint64 {
+	if x != nil {
+		return x.Sequence
+	}
+	return 0
+}
+
+type CancelRequestResult struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CancelRequestResult) Reset() {
+	*x = CancelRequestResult{}
+	mi := &file_conclave_log_v1_lease_proto_msgTypes[12]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CancelRequestResult) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CancelRequestResult) ProtoMessage() {}
+
+func (x *CancelRequestResult) ProtoReflect() protoreflect.Message {
+	mi := &file_conclave_log_v1_lease_proto_msgTypes[12]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CancelRequestResult.ProtoReflect.Descriptor instead.
+func (*CancelRequestResult) Descriptor() ([]byte, []int) {
+	return file_conclave_log_v1_lease_proto_rawDescGZIP(), []int{12}
+}
+
 var File_conclave_log_v1_lease_proto protoreflect.FileDescriptor
 
 const file_conclave_log_v1_lease_proto_rawDesc = "" +
@@ -714,7 +803,11 @@ const file_conclave_log_v1_lease_proto_rawDesc = "" +
 	"\x04more\x18\x02 \x01(\bR\x04more\x12*\n" +
 	"\x11expired_lease_ids\x18\x03 \x03(\x03R\x0fexpiredLeaseIds\x12)\n" +
 	"\x11key_ttl_lease_ids\x18\x04 \x03(\x03R\x0ekeyTtlLeaseIds\x124\n" +
-	"\x16disconnected_lease_ids\x18\x05 \x03(\x03R\x14disconnectedLeaseIdsB\xbf\x01\n" +
+	"\x16disconnected_lease_ids\x18\x05 \x03(\x03R\x14disconnectedLeaseIds\"C\n" +
+	"\rCancelRequest\x12\x16\n" +
+	"\x06client\x18\x01 \x01(\tR\x06client\x12\x1a\n" +
+	"\bsequence\x18\x02 \x01(\x04R\bsequence\"\x15\n" +
+	"\x13CancelRequestResultB\xbf\x01\n" +
 	"\x13com.conclave.log.v1B\n" +
 	"LeaseProtoP\x01Z>github.com/conclavehq/conclave/proto/gen/conclave/log/v1;logv1\xa2\x02\x03CLX\xaa\x02\x0fConclave.Log.V1\xca\x02\x0fConclave\\Log\\V1\xe2\x02\x1bConclave\\Log\\V1\\GPBMetadata\xea\x02\x11Conclave::Log::V1b\x06proto3"
 
@@ -730,23 +823,25 @@ func file_conclave_log_v1_lease_proto_rawDescGZIP() []byte {
 	return file_conclave_log_v1_lease_proto_rawDescData
 }
 
-var file_conclave_log_v1_lease_proto_msgTypes = make([]protoimpl.MessageInfo, 11)
+var file_conclave_log_v1_lease_proto_msgTypes = make([]protoimpl.MessageInfo, 13)
 var file_conclave_log_v1_lease_proto_goTypes = []any{
-	(*GrantLease)(nil),         // 0: conclave.log.v1.GrantLease
-	(*GrantLeaseResult)(nil),   // 1: conclave.log.v1.GrantLeaseResult
-	(*RevokeLease)(nil),        // 2: conclave.log.v1.RevokeLease
-	(*RevokeLeaseResult)(nil),  // 3: conclave.log.v1.RevokeLeaseResult
-	(*RenewLease)(nil),         // 4: conclave.log.v1.RenewLease
-	(*RenewLeaseResult)(nil),   // 5: conclave.log.v1.RenewLeaseResult
-	(*PresenceStream)(nil),     // 6: conclave.log.v1.PresenceStream
-	(*DetachStream)(nil),       // 7: conclave.log.v1.DetachStream
-	(*DetachStreamResult)(nil), // 8: conclave.log.v1.DetachStreamResult
-	(*ExpireTimers)(nil),       // 9: conclave.log.v1.ExpireTimers
-	(*ExpireTimersResult)(nil), // 10: conclave.log.v1.ExpireTimersResult
-	(*Card)(nil),               // 11: conclave.log.v1.Card
+	(*GrantLease)(nil),          // 0: conclave.log.v1.GrantLease
+	(*GrantLeaseResult)(nil),    // 1: conclave.log.v1.GrantLeaseResult
+	(*RevokeLease)(nil),         // 2: conclave.log.v1.RevokeLease
+	(*RevokeLeaseResult)(nil),   // 3: conclave.log.v1.RevokeLeaseResult
+	(*RenewLease)(nil),          // 4: conclave.log.v1.RenewLease
+	(*RenewLeaseResult)(nil),    // 5: conclave.log.v1.RenewLeaseResult
+	(*PresenceStream)(nil),      // 6: conclave.log.v1.PresenceStream
+	(*DetachStream)(nil),        // 7: conclave.log.v1.DetachStream
+	(*DetachStreamResult)(nil),  // 8: conclave.log.v1.DetachStreamResult
+	(*ExpireTimers)(nil),        // 9: conclave.log.v1.ExpireTimers
+	(*ExpireTimersResult)(nil),  // 10: conclave.log.v1.ExpireTimersResult
+	(*CancelRequest)(nil),       // 11: conclave.log.v1.CancelRequest
+	(*CancelRequestResult)(nil), // 12: conclave.log.v1.CancelRequestResult
+	(*Card)(nil),                // 13: conclave.log.v1.Card
 }
 var file_conclave_log_v1_lease_proto_depIdxs = []int32{
-	11, // 0: conclave.log.v1.GrantLease.card:type_name -> conclave.log.v1.Card
+	13, // 0: conclave.log.v1.GrantLease.card:type_name -> conclave.log.v1.Card
 	6,  // 1: conclave.log.v1.RenewLease.attach:type_name -> conclave.log.v1.PresenceStream
 	6,  // 2: conclave.log.v1.DetachStream.stream:type_name -> conclave.log.v1.PresenceStream
 	3,  // [3:3] is the sub-list for method output_type
@@ -768,7 +863,7 @@ func file_conclave_log_v1_lease_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_conclave_log_v1_lease_proto_rawDesc), len(file_conclave_log_v1_lease_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   11,
+			NumMessages:   13,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -36,7 +36,9 @@ type AcquireMutex struct {
 	Card        *Card `protobuf:"bytes,6,opt,name=card,proto3" json:"card,omitempty"`
 	// The holds that last until this wait has ended; see AcquireLocks. Left out until all
 	// nodes know it.
-	Keeps         []*HoldRef `protobuf:"bytes,7,rep,name=keeps,proto3" json:"keeps,omitempty"`
+	Keeps []*HoldRef `protobuf:"bytes,7,rep,name=keeps,proto3" json:"keeps,omitempty"`
+	// The session's other requests count as those of other sessions, and only a hold in keeps can be re-entered.
+	Separate      bool `protobuf:"varint,8,opt,name=separate,proto3" json:"separate,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -118,6 +120,13 @@ func (x *AcquireMutex) GetKeeps() []*HoldRef {
 		return x.Keeps
 	}
 	return nil
+}
+
+func (x *AcquireMutex) GetSeparate() bool {
+	if x != nil {
+		return x.Separate
+	}
+	return false
 }
 
 type AcquireMutexResult struct {
@@ -798,7 +807,9 @@ type AcquireLocks struct {
 	Card        *Card `protobuf:"bytes,6,opt,name=card,proto3" json:"card,omitempty"`
 	// The holds that are not released before this wait has ended. A wait that could not end
 	// is refused (REASON_DEADLOCK).
-	Keeps         []*HoldRef `protobuf:"bytes,7,rep,name=keeps,proto3" json:"keeps,omitempty"`
+	Keeps []*HoldRef `protobuf:"bytes,7,rep,name=keeps,proto3" json:"keeps,omitempty"`
+	// As in AcquireMutex.
+	Separate      bool `protobuf:"varint,8,opt,name=separate,proto3" json:"separate,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -880,6 +891,13 @@ func (x *AcquireLocks) GetKeeps() []*HoldRef {
 		return x.Keeps
 	}
 	return nil
+}
+
+func (x *AcquireLocks) GetSeparate() bool {
+	if x != nil {
+		return x.Separate
+	}
+	return false
 }
 
 type AcquireLocksResult struct {
@@ -1162,10 +1180,12 @@ type ChangeLock struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Hold  *HoldRef               `protobuf:"bytes,1,opt,name=hold,proto3" json:"hold,omitempty"`
 	// Whether to be alone. The others who share the mutex are waited for.
-	Alone         bool       `protobuf:"varint,2,opt,name=alone,proto3" json:"alone,omitempty"`
-	WaitMs        int64      `protobuf:"varint,3,opt,name=wait_ms,json=waitMs,proto3" json:"wait_ms,omitempty"`
-	Ask           uint64     `protobuf:"varint,4,opt,name=ask,proto3" json:"ask,omitempty"`
-	Keeps         []*HoldRef `protobuf:"bytes,5,rep,name=keeps,proto3" json:"keeps,omitempty"`
+	Alone  bool       `protobuf:"varint,2,opt,name=alone,proto3" json:"alone,omitempty"`
+	WaitMs int64      `protobuf:"varint,3,opt,name=wait_ms,json=waitMs,proto3" json:"wait_ms,omitempty"`
+	Ask    uint64     `protobuf:"varint,4,opt,name=ask,proto3" json:"ask,omitempty"`
+	Keeps  []*HoldRef `protobuf:"bytes,5,rep,name=keeps,proto3" json:"keeps,omitempty"`
+	// As in AcquireMutex.
+	Separate      bool `protobuf:"varint,6,opt,name=separate,proto3" json:"separate,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1233,6 +1253,13 @@ func (x *ChangeLock) GetKeeps() []*HoldRef {
 		return x.Keeps
 	}
 	return nil
+}
+
+func (x *ChangeLock) GetSeparate() bool {
+	if x != nil {
+		return x.Separate
+	}
+	return false
 }
 
 type ChangeLockResult struct {
@@ -1392,7 +1419,7 @@ var File_conclave_log_v1_mutex_proto protoreflect.FileDescriptor
 
 const file_conclave_log_v1_mutex_proto_rawDesc = "" +
 	"\n" +
-	"\x1bconclave/log/v1/mutex.proto\x12\x0fconclave.log.v1\x1a\x1bconclave/log/v1/marks.proto\x1a\x1bconclave/log/v1/types.proto\"\xf3\x01\n" +
+	"\x1bconclave/log/v1/mutex.proto\x12\x0fconclave.log.v1\x1a\x1bconclave/log/v1/marks.proto\x1a\x1bconclave/log/v1/types.proto\"\x99\x02\n" +
 	"\fAcquireMutex\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x19\n" +
 	"\blease_id\x18\x02 \x01(\x03R\aleaseId\x12\x17\n" +
@@ -1400,7 +1427,8 @@ const file_conclave_log_v1_mutex_proto_rawDesc = "" +
 	"\treentrant\x18\x04 \x01(\bR\treentrant\x12\"\n" +
 	"\rlock_delay_ms\x18\x05 \x01(\x03R\vlockDelayMs\x12)\n" +
 	"\x04card\x18\x06 \x01(\v2\x15.conclave.log.v1.CardR\x04card\x12.\n" +
-	"\x05keeps\x18\a \x03(\v2\x18.conclave.log.v1.HoldRefR\x05keeps\"t\n" +
+	"\x05keeps\x18\a \x03(\v2\x18.conclave.log.v1.HoldRefR\x05keeps\x12$\n" +
+	"\bseparate\x18\b \x01(\bB\b\xaa\xf4\xbc\x8e\f\x02\b\x12R\bseparate\"t\n" +
 	"\x12AcquireMutexResult\x12\x14\n" +
 	"\x05token\x18\x01 \x01(\x03R\x05token\x12\x16\n" +
 	"\x06ticket\x18\x02 \x01(\x03R\x06ticket\x12\x1a\n" +
@@ -1452,7 +1480,7 @@ const file_conclave_log_v1_mutex_proto_rawDesc = "" +
 	"\aHoldRef\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04slot\x18\x02 \x01(\rR\x04slot\x12\x14\n" +
-	"\x05token\x18\x03 \x01(\x03R\x05token\"\x8e\x02\n" +
+	"\x05token\x18\x03 \x01(\x03R\x05token\"\xb4\x02\n" +
 	"\fAcquireLocks\x129\n" +
 	"\x05parts\x18\x01 \x03(\v2\x19.conclave.log.v1.LockPartB\b\xaa\xf4\xbc\x8e\f\x02 \x02R\x05parts\x12\x19\n" +
 	"\blease_id\x18\x02 \x01(\x03R\aleaseId\x12\x10\n" +
@@ -1460,7 +1488,8 @@ const file_conclave_log_v1_mutex_proto_rawDesc = "" +
 	"\await_ms\x18\x04 \x01(\x03R\x06waitMs\x12\"\n" +
 	"\rlock_delay_ms\x18\x05 \x01(\x03R\vlockDelayMs\x12)\n" +
 	"\x04card\x18\x06 \x01(\v2\x15.conclave.log.v1.CardR\x04card\x12.\n" +
-	"\x05keeps\x18\a \x03(\v2\x18.conclave.log.v1.HoldRefR\x05keeps\"t\n" +
+	"\x05keeps\x18\a \x03(\v2\x18.conclave.log.v1.HoldRefR\x05keeps\x12$\n" +
+	"\bseparate\x18\b \x01(\bB\b\xaa\xf4\xbc\x8e\f\x02\b\x12R\bseparate\"t\n" +
 	"\x12AcquireLocksResult\x12\x14\n" +
 	"\x05token\x18\x01 \x01(\x03R\x05token\x12\x14\n" +
 	"\x05slots\x18\x02 \x03(\rR\x05slots\x12\x16\n" +
@@ -1476,14 +1505,15 @@ const file_conclave_log_v1_mutex_proto_rawDesc = "" +
 	"\x03ask\x18\x02 \x01(\x04R\x03ask\x129\n" +
 	"\x05parts\x18\x03 \x03(\v2\x19.conclave.log.v1.LockPartB\b\xaa\xf4\xbc\x8e\f\x02 \x02R\x05parts\"/\n" +
 	"\x11CancelLocksResult\x12\x1a\n" +
-	"\breleased\x18\x01 \x01(\bR\breleased\"\xb5\x01\n" +
+	"\breleased\x18\x01 \x01(\bR\breleased\"\xdb\x01\n" +
 	"\n" +
 	"ChangeLock\x126\n" +
 	"\x04hold\x18\x01 \x01(\v2\x18.conclave.log.v1.HoldRefB\b\xaa\xf4\xbc\x8e\f\x02 \x02R\x04hold\x12\x14\n" +
 	"\x05alone\x18\x02 \x01(\bR\x05alone\x12\x17\n" +
 	"\await_ms\x18\x03 \x01(\x03R\x06waitMs\x12\x10\n" +
 	"\x03ask\x18\x04 \x01(\x04R\x03ask\x12.\n" +
-	"\x05keeps\x18\x05 \x03(\v2\x18.conclave.log.v1.HoldRefR\x05keeps\"@\n" +
+	"\x05keeps\x18\x05 \x03(\v2\x18.conclave.log.v1.HoldRefR\x05keeps\x12$\n" +
+	"\bseparate\x18\x06 \x01(\bB\b\xaa\xf4\xbc\x8e\f\x02\b\x12R\bseparate\"@\n" +
 	"\x10ChangeLockResult\x12\x14\n" +
 	"\x05token\x18\x01 \x01(\x03R\x05token\x12\x16\n" +
 	"\x06ticket\x18\x02 \x01(\x03R\x06ticket\"Q\n" +

@@ -31,6 +31,7 @@ func (m *AcquireMutex) CloneVT() *AcquireMutex {
 	r.Reentrant = m.Reentrant
 	r.LockDelayMs = m.LockDelayMs
 	r.Card = m.Card.CloneVT()
+	r.Separate = m.Separate
 	if rhs := m.Keeps; rhs != nil {
 		tmpContainer := make([]*HoldRef, len(rhs))
 		for k, v := range rhs {
@@ -257,6 +258,7 @@ func (m *AcquireLocks) CloneVT() *AcquireLocks {
 	r.WaitMs = m.WaitMs
 	r.LockDelayMs = m.LockDelayMs
 	r.Card = m.Card.CloneVT()
+	r.Separate = m.Separate
 	if rhs := m.Parts; rhs != nil {
 		tmpContainer := make([]*LockPart, len(rhs))
 		for k, v := range rhs {
@@ -404,6 +406,7 @@ func (m *ChangeLock) CloneVT() *ChangeLock {
 	r.Alone = m.Alone
 	r.WaitMs = m.WaitMs
 	r.Ask = m.Ask
+	r.Separate = m.Separate
 	if rhs := m.Keeps; rhs != nil {
 		tmpContainer := make([]*HoldRef, len(rhs))
 		for k, v := range rhs {
@@ -504,6 +507,16 @@ func (m *AcquireMutex) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 	if m.unknownFields != nil {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
+	}
+	if m.Separate {
+		i--
+		if m.Separate {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x40
 	}
 	if len(m.Keeps) > 0 {
 		for iNdEx := len(m.Keeps) - 1; iNdEx >= 0; iNdEx-- {
@@ -1147,6 +1160,16 @@ func (m *AcquireLocks) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.Separate {
+		i--
+		if m.Separate {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x40
+	}
 	if len(m.Keeps) > 0 {
 		for iNdEx := len(m.Keeps) - 1; iNdEx >= 0; iNdEx-- {
 			size, err := m.Keeps[iNdEx].MarshalToSizedBufferVT(dAtA[:i])
@@ -1500,6 +1523,16 @@ func (m *ChangeLock) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.Separate {
+		i--
+		if m.Separate {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x30
+	}
 	if len(m.Keeps) > 0 {
 		for iNdEx := len(m.Keeps) - 1; iNdEx >= 0; iNdEx-- {
 			size, err := m.Keeps[iNdEx].MarshalToSizedBufferVT(dAtA[:i])
@@ -1707,6 +1740,9 @@ func (m *AcquireMutex) SizeVT() (n int) {
 			l = e.SizeVT()
 			n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
 		}
+	}
+	if m.Separate {
+		n += 2
 	}
 	n += len(m.unknownFields)
 	return n
@@ -1964,6 +2000,9 @@ func (m *AcquireLocks) SizeVT() (n int) {
 			n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
 		}
 	}
+	if m.Separate {
+		n += 2
+	}
 	n += len(m.unknownFields)
 	return n
 }
@@ -2089,6 +2128,9 @@ func (m *ChangeLock) SizeVT() (n int) {
 			l = e.SizeVT()
 			n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
 		}
+	}
+	if m.Separate {
+		n += 2
 	}
 	n += len(m.unknownFields)
 	return n
@@ -2348,6 +2390,26 @@ func (m *AcquireMutex) UnmarshalVT(dAtA []byte) error {
 				return err
 			}
 			iNdEx = postIndex
+		case 8:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field Separate", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.Separate = bool(v != 0)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
@@ -3939,6 +4001,26 @@ func (m *AcquireLocks) UnmarshalVT(dAtA []byte) error {
 				return err
 			}
 			iNdEx = postIndex
+		case 8:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field Separate", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.Separate = bool(v != 0)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
@@ -4702,6 +4784,26 @@ func (m *ChangeLock) UnmarshalVT(dAtA []byte) error {
 				return err
 			}
 			iNdEx = postIndex
+		case 6:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field Separate", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.Separate = bool(v != 0)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
@@ -5198,6 +5300,26 @@ func (m *AcquireMutex) UnmarshalVTUnsafe(dAtA []byte) error {
 				return err
 			}
 			iNdEx = postIndex
+		case 8:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field Separate", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.Separate = bool(v != 0)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
@@ -6148,6 +6270,26 @@ func (m *AcquireLocks) UnmarshalVTUnsafe(dAtA []byte) error {
 				return err
 			}
 			iNdEx = postIndex
+		case 8:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field Separate", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.Separate = bool(v != 0)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
@@ -6535,6 +6677,26 @@ func (m *ChangeLock) UnmarshalVTUnsafe(dAtA []byte) error {
 				return err
 			}
 			iNdEx = postIndex
+		case 6:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field Separate", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.Separate = bool(v != 0)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

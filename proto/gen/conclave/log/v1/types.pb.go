@@ -34,6 +34,8 @@ const (
 	Reason_REASON_NAMESPACE_NOT_FOUND Reason = 4
 	Reason_REASON_NAMESPACE_EXISTS    Reason = 5
 	Reason_REASON_TOO_MANY            Reason = 6
+	// From format 18: CancelRequest has named the request.
+	Reason_REASON_CANCELED            Reason = 7
 	Reason_REASON_COMPACTED           Reason = 10
 	Reason_REASON_FUTURE_REVISION     Reason = 11
 	Reason_REASON_KEY_NOT_FOUND       Reason = 12
@@ -122,6 +124,7 @@ var (
 		4:   "REASON_NAMESPACE_NOT_FOUND",
 		5:   "REASON_NAMESPACE_EXISTS",
 		6:   "REASON_TOO_MANY",
+		7:   "REASON_CANCELED",
 		10:  "REASON_COMPACTED",
 		11:  "REASON_FUTURE_REVISION",
 		12:  "REASON_KEY_NOT_FOUND",
@@ -183,6 +186,7 @@ var (
 		"REASON_NAMESPACE_NOT_FOUND":    4,
 		"REASON_NAMESPACE_EXISTS":       5,
 		"REASON_TOO_MANY":               6,
+		"REASON_CANCELED":               7,
 		"REASON_COMPACTED":              10,
 		"REASON_FUTURE_REVISION":        11,
 		"REASON_KEY_NOT_FOUND":          12,
@@ -693,7 +697,7 @@ const file_conclave_log_v1_types_proto_rawDesc = "" +
 	"\x04card\x18\x01 \x01(\v2\x15.conclave.log.v1.CardR\x04card\x12\x19\n" +
 	"\blease_id\x18\x02 \x01(\x03R\aleaseId\x12\x14\n" +
 	"\x05holds\x18\x03 \x01(\tR\x05holds\x12\x1b\n" +
-	"\twaits_for\x18\x04 \x01(\tR\bwaitsFor*\x96\f\n" +
+	"\twaits_for\x18\x04 \x01(\tR\bwaitsFor*\xab\f\n" +
 	"\x06Reason\x12\x16\n" +
 	"\x12REASON_UNSPECIFIED\x10\x00\x12\x16\n" +
 	"\x12REASON_STALE_EPOCH\x10\x01\x12\x18\n" +
@@ -701,7 +705,8 @@ const file_conclave_log_v1_types_proto_rawDesc = "" +
 	"\x17REASON_INVALID_ARGUMENT\x10\x03\x12\x1e\n" +
 	"\x1aREASON_NAMESPACE_NOT_FOUND\x10\x04\x12\x1b\n" +
 	"\x17REASON_NAMESPACE_EXISTS\x10\x05\x12\x13\n" +
-	"\x0fREASON_TOO_MANY\x10\x06\x12\x14\n" +
+	"\x0fREASON_TOO_MANY\x10\x06\x12\x13\n" +
+	"\x0fREASON_CANCELED\x10\a\x12\x14\n" +
 	"\x10REASON_COMPACTED\x10\n" +
 	"\x12\x1a\n" +
 	"\x16REASON_FUTURE_REVISION\x10\v\x12\x18\n" +

@@ -190,7 +190,9 @@ type PendingHandOver struct {
 	// Log clock at which the next term begins in any case.
 	UntilMs int64 `protobuf:"varint,3,opt,name=until_ms,json=untilMs,proto3" json:"until_ms,omitempty"`
 	// The session of the chosen candidate, 0 for the first.
-	ToLeaseId     int64 `protobuf:"varint,4,opt,name=to_lease_id,json=toLeaseId,proto3" json:"to_lease_id,omitempty"`
+	ToLeaseId int64 `protobuf:"varint,4,opt,name=to_lease_id,json=toLeaseId,proto3" json:"to_lease_id,omitempty"`
+	// From format 18: its ticket, because a session can have several candidates.
+	ToTicket      int64 `protobuf:"varint,5,opt,name=to_ticket,json=toTicket,proto3" json:"to_ticket,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -249,6 +251,13 @@ func (x *PendingHandOver) GetUntilMs() int64 {
 func (x *PendingHandOver) GetToLeaseId() int64 {
 	if x != nil {
 		return x.ToLeaseId
+	}
+	return 0
+}
+
+func (x *PendingHandOver) GetToTicket() int64 {
+	if x != nil {
+		return x.ToTicket
 	}
 	return 0
 }
@@ -343,12 +352,13 @@ const file_conclave_storage_v1_election_proto_rawDesc = "" +
 	"\x13hand_over_forget_ms\x18\v \x01(\x03R\x10handOverForgetMs\x12$\n" +
 	"\x0ehand_over_user\x18\f \x01(\tR\fhandOverUser\x126\n" +
 	"\x18hand_over_user_forget_ms\x18\r \x01(\x03R\x14handOverUserForgetMs\x12>\n" +
-	"\apending\x18\x0e \x01(\v2$.conclave.storage.v1.PendingHandOverR\apending\"{\n" +
+	"\apending\x18\x0e \x01(\v2$.conclave.storage.v1.PendingHandOverR\apending\"\x98\x01\n" +
 	"\x0fPendingHandOver\x12\x19\n" +
 	"\blease_id\x18\x01 \x01(\x03R\aleaseId\x12\x12\n" +
 	"\x04term\x18\x02 \x01(\x03R\x04term\x12\x19\n" +
 	"\buntil_ms\x18\x03 \x01(\x03R\auntilMs\x12\x1e\n" +
-	"\vto_lease_id\x18\x04 \x01(\x03R\ttoLeaseId\"\x88\x01\n" +
+	"\vto_lease_id\x18\x04 \x01(\x03R\ttoLeaseId\x12\x1b\n" +
+	"\tto_ticket\x18\x05 \x01(\x03R\btoTicket\"\x88\x01\n" +
 	"\x0fCandidateRecord\x12\x19\n" +
 	"\blease_id\x18\x01 \x01(\x03R\aleaseId\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\fR\x05value\x12)\n" +

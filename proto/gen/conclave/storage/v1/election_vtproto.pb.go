@@ -69,6 +69,7 @@ func (m *PendingHandOver) CloneVT() *PendingHandOver {
 	r.Term = m.Term
 	r.UntilMs = m.UntilMs
 	r.ToLeaseId = m.ToLeaseId
+	r.ToTicket = m.ToTicket
 	if len(m.unknownFields) > 0 {
 		r.unknownFields = make([]byte, len(m.unknownFields))
 		copy(r.unknownFields, m.unknownFields)
@@ -273,6 +274,11 @@ func (m *PendingHandOver) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.ToTicket != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.ToTicket))
+		i--
+		dAtA[i] = 0x28
+	}
 	if m.ToLeaseId != 0 {
 		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.ToLeaseId))
 		i--
@@ -449,6 +455,9 @@ func (m *PendingHandOver) SizeVT() (n int) {
 	}
 	if m.ToLeaseId != 0 {
 		n += 1 + protohelpers.SizeOfVarint(uint64(m.ToLeaseId))
+	}
+	if m.ToTicket != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.ToTicket))
 	}
 	n += len(m.unknownFields)
 	return n
@@ -998,6 +1007,25 @@ func (m *PendingHandOver) UnmarshalVT(dAtA []byte) error {
 				b := dAtA[iNdEx]
 				iNdEx++
 				m.ToLeaseId |= int64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+		case 5:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field ToTicket", wireType)
+			}
+			m.ToTicket = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.ToTicket |= int64(b&0x7F) << shift
 				if b < 0x80 {
 					break
 				}

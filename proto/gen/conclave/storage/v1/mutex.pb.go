@@ -422,7 +422,9 @@ type MutexWaiterRecord struct {
 	// How long a mutex was last kept for this request while it waited for others.
 	PatienceMs int64 `protobuf:"varint,8,opt,name=patience_ms,json=patienceMs,proto3" json:"patience_ms,omitempty"`
 	// The slot + 1 of the hold that wants to be alone.
-	Upgrades      uint32 `protobuf:"varint,9,opt,name=upgrades,proto3" json:"upgrades,omitempty"`
+	Upgrades uint32 `protobuf:"varint,9,opt,name=upgrades,proto3" json:"upgrades,omitempty"`
+	// The wait says nothing about the other holds of its session.
+	Separate      bool `protobuf:"varint,10,opt,name=separate,proto3" json:"separate,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -520,6 +522,13 @@ func (x *MutexWaiterRecord) GetUpgrades() uint32 {
 	return 0
 }
 
+func (x *MutexWaiterRecord) GetSeparate() bool {
+	if x != nil {
+		return x.Separate
+	}
+	return false
+}
+
 var File_conclave_storage_v1_mutex_proto protoreflect.FileDescriptor
 
 const file_conclave_storage_v1_mutex_proto_rawDesc = "" +
@@ -564,7 +573,7 @@ const file_conclave_storage_v1_mutex_proto_rawDesc = "" +
 	"\blease_id\x18\x01 \x01(\x03R\aleaseId\x12\x14\n" +
 	"\x05token\x18\x02 \x01(\x03R\x05token\x12\x14\n" +
 	"\x05count\x18\x03 \x01(\x03R\x05count\x12-\n" +
-	"\x13lock_delay_until_ms\x18\x04 \x01(\x03R\x10lockDelayUntilMs\"\xc8\x02\n" +
+	"\x13lock_delay_until_ms\x18\x04 \x01(\x03R\x10lockDelayUntilMs\"\xe4\x02\n" +
 	"\x11MutexWaiterRecord\x12\x19\n" +
 	"\blease_id\x18\x01 \x01(\x03R\aleaseId\x12)\n" +
 	"\x04card\x18\x02 \x01(\v2\x15.conclave.log.v1.CardR\x04card\x12\"\n" +
@@ -575,7 +584,9 @@ const file_conclave_storage_v1_mutex_proto_rawDesc = "" +
 	"\x05keeps\x18\a \x03(\v2\x18.conclave.log.v1.HoldRefR\x05keeps\x12\x1f\n" +
 	"\vpatience_ms\x18\b \x01(\x03R\n" +
 	"patienceMs\x12\x1a\n" +
-	"\bupgrades\x18\t \x01(\rR\bupgradesB\xdb\x01\n" +
+	"\bupgrades\x18\t \x01(\rR\bupgrades\x12\x1a\n" +
+	"\bseparate\x18\n" +
+	" \x01(\bR\bseparateB\xdb\x01\n" +
 	"\x17com.conclave.storage.v1B\n" +
 	"MutexProtoP\x01ZFgithub.com/conclavehq/conclave/proto/gen/conclave/storage/v1;storagev1\xa2\x02\x03CSX\xaa\x02\x13Conclave.Storage.V1\xca\x02\x13Conclave\\Storage\\V1\xe2\x02\x1fConclave\\Storage\\V1\\GPBMetadata\xea\x02\x15Conclave::Storage::V1b\x06proto3"
 

@@ -133,6 +133,7 @@ func (m *MutexWaiterRecord) CloneVT() *MutexWaiterRecord {
 	r.Ask = m.Ask
 	r.PatienceMs = m.PatienceMs
 	r.Upgrades = m.Upgrades
+	r.Separate = m.Separate
 	if rhs := m.Card; rhs != nil {
 		if vtpb, ok := interface{}(rhs).(interface{ CloneVT() *v1.Card }); ok {
 			r.Card = vtpb.CloneVT()
@@ -538,6 +539,16 @@ func (m *MutexWaiterRecord) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.Separate {
+		i--
+		if m.Separate {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x50
+	}
 	if m.Upgrades != 0 {
 		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.Upgrades))
 		i--
@@ -848,6 +859,9 @@ func (m *MutexWaiterRecord) SizeVT() (n int) {
 	}
 	if m.Upgrades != 0 {
 		n += 1 + protohelpers.SizeOfVarint(uint64(m.Upgrades))
+	}
+	if m.Separate {
+		n += 2
 	}
 	n += len(m.unknownFields)
 	return n
@@ -2010,6 +2024,26 @@ func (m *MutexWaiterRecord) UnmarshalVT(dAtA []byte) error {
 					break
 				}
 			}
+		case 10:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field Separate", wireType)
+			}
+			var v int
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				v |= int(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+			m.Separate = bool(v != 0)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

@@ -40,6 +40,9 @@ const (
 	LeaseServiceRevokeLeaseProcedure = "/conclave.v1.LeaseService/RevokeLease"
 	// LeaseServiceRenewLeaseProcedure is the fully-qualified name of the LeaseService's RenewLease RPC.
 	LeaseServiceRenewLeaseProcedure = "/conclave.v1.LeaseService/RenewLease"
+	// LeaseServiceCancelRequestProcedure is the fully-qualified name of the LeaseService's
+	// CancelRequest RPC.
+	LeaseServiceCancelRequestProcedure = "/conclave.v1.LeaseService/CancelRequest"
 	// LeaseServiceGetLeaseProcedure is the fully-qualified name of the LeaseService's GetLease RPC.
 	LeaseServiceGetLeaseProcedure = "/conclave.v1.LeaseService/GetLease"
 	// LeaseServiceListLeasesProcedure is the fully-qualified name of the LeaseService's ListLeases RPC.
@@ -57,6 +60,14 @@ type LeaseServiceClient interface {
 	// RenewLease resets a lease to its full TTL, and reports which of the given grants the
 	// session has lost.
 	RenewLease(context.Context, *v1.RenewLeaseRequest) (*v1.RenewLeaseResponse, error)
+	// CancelRequest cancels a request for good, in one commit. A request that has not arrived will have no effect,
+	// a wait ends, and a grant is given up. Each repeat of the request then fails with ERROR_REASON_WAIT_CANCELED.
+	// The call can be repeated, and the user who sent the request needs no permission.
+	//
+	// It undoes AcquireMutex, AcquireLocks, an upgrade by ChangeLock (the session shares the mutex again, with its former
+	// token and slot), Campaign, ClaimJobs, AwaitCounter, EnterBarrier, and the waits of LeaveBarrier and TakeRate.
+	// If any other request has taken effect, it fails with ERROR_REASON_WRONG_STATE.
+	CancelRequest(context.Context, *v1.CancelRequestRequest) (*v1.CancelRequestResponse, error)
 	// GetLease returns one lease. It can also list or check the session's grants. The user who
 	// opened the session needs no permission.
 	GetLease(context.Context, *v1.GetLeaseRequest) (*v1.GetLeaseResponse, error)
@@ -98,6 +109,12 @@ func NewLeaseServiceClient(httpClient connect.HTTPClient, baseURL string, opts .
 			connect.WithSchema(leaseServiceMethods.ByName("RenewLease")),
 			connect.WithClientOptions(opts...),
 		),
+		cancelRequest: connect.NewClient[v1.CancelRequestRequest, v1.CancelRequestResponse](
+			httpClient,
+			baseURL+LeaseServiceCancelRequestProcedure,
+			connect.WithSchema(leaseServiceMethods.ByName("CancelRequest")),
+			connect.WithClientOptions(opts...),
+		),
 		getLease: connect.NewClient[v1.GetLeaseRequest, v1.GetLeaseResponse](
 			httpClient,
 			baseURL+LeaseServiceGetLeaseProcedure,
@@ -123,12 +140,13 @@ func NewLeaseServiceClient(httpClient connect.HTTPClient, baseURL string, opts .
 
 // leaseServiceClient implements LeaseServiceClient.
 type leaseServiceClient struct {
-	grantLease  *connect.Client[v1.GrantLeaseRequest, v1.GrantLeaseResponse]
-	revokeLease *connect.Client[v1.RevokeLeaseRequest, v1.RevokeLeaseResponse]
-	renewLease  *connect.Client[v1.RenewLeaseRequest, v1.RenewLeaseResponse]
-	getLease    *connect.Client[v1.GetLeaseRequest, v1.GetLeaseResponse]
-	listLeases  *connect.Client[v1.ListLeasesRequest, v1.ListLeasesResponse]
-	watchLease  *connect.Client[v1.WatchLeaseRequest, v1.WatchLeaseResponse]
+	grantLease    *connect.Client[v1.GrantLeaseRequest, v1.GrantLeaseResponse]
+	revokeLease   *connect.Client[v1.RevokeLeaseRequest, v1.RevokeLeaseResponse]
+	renewLease    *connect.Client[v1.RenewLeaseRequest, v1.RenewLeaseResponse]
+	cancelRequest *connect.Client[v1.CancelRequestRequest, v1.CancelRequestResponse]
+	getLease      *connect.Client[v1.GetLeaseRequest, v1.GetLeaseResponse]
+	listLeases    *connect.Client[v1.ListLeasesRequest, v1.ListLeasesResponse]
+	watchLease    *connect.Client[v1.WatchLeaseRequest, v1.WatchLeaseResponse]
 }
 
 // GrantLease calls conclave.v1.LeaseService.GrantLease.
@@ -152,6 +170,15 @@ func (c *leaseServiceClient) RevokeLease(ctx context.Context, req *v1.RevokeLeas
 // RenewLease calls conclave.v1.LeaseService.RenewLease.
 func (c *leaseServiceClient) RenewLease(ctx context.Context, req *v1.RenewLeaseRequest) (*v1.RenewLeaseResponse, error) {
 	response, err := c.renewLease.CallUnary(ctx, connect.NewRequest(req))
+	if response != nil {
+		return response.Msg, err
+	}
+	return nil, err
+}
+
+// CancelRequest calls conclave.v1.LeaseService.CancelRequest.
+func (c *leaseServiceClient) CancelRequest(ctx context.Context, req *v1.CancelRequestRequest) (*v1.CancelRequestResponse, error) {
+	response, err := c.cancelRequest.CallUnary(ctx, connect.NewRequest(req))
 	if response != nil {
 		return response.Msg, err
 	}
@@ -190,6 +217,14 @@ type LeaseServiceHandler interface {
 	// RenewLease resets a lease to its full TTL, and reports which of the given grants the
 	// session has lost.
 	RenewLease(context.Context, *v1.RenewLeaseRequest) (*v1.RenewLeaseResponse, error)
+	// CancelRequest cancels a request for good, in one commit. A request that has not arrived will have no effect,
+	// a wait ends, and a grant is given up. Each repeat of the request then fails with ERROR_REASON_WAIT_CANCELED.
+	// The call can be repeated, and the user who sent the request needs no permission.
+	//
+	// It undoes AcquireMutex, AcquireLocks, an upgrade by ChangeLock (the session shares the mutex again, with its former
+	// token and slot), Campaign, ClaimJobs, AwaitCounter, EnterBarrier, and the waits of LeaveBarrier and TakeRate.
+	// If any other request has taken effect, it fails with ERROR_REASON_WRONG_STATE.
+	CancelRequest(context.Context, *v1.CancelRequestRequest) (*v1.CancelRequestResponse, error)
 	// GetLease returns one lease. It can also list or check the session's grants. The user who
 	// opened the session needs no permission.
 	GetLease(context.Context, *v1.GetLeaseRequest) (*v1.GetLeaseResponse, error)
@@ -227,6 +262,12 @@ func NewLeaseServiceHandler(svc LeaseServiceHandler, opts ...connect.HandlerOpti
 		connect.WithSchema(leaseServiceMethods.ByName("RenewLease")),
 		connect.WithHandlerOptions(opts...),
 	)
+	leaseServiceCancelRequestHandler := connect.NewUnaryHandlerSimple(
+		LeaseServiceCancelRequestProcedure,
+		svc.CancelRequest,
+		connect.WithSchema(leaseServiceMethods.ByName("CancelRequest")),
+		connect.WithHandlerOptions(opts...),
+	)
 	leaseServiceGetLeaseHandler := connect.NewUnaryHandlerSimple(
 		LeaseServiceGetLeaseProcedure,
 		svc.GetLease,
@@ -255,6 +296,8 @@ func NewLeaseServiceHandler(svc LeaseServiceHandler, opts ...connect.HandlerOpti
 			leaseServiceRevokeLeaseHandler.ServeHTTP(w, r)
 		case LeaseServiceRenewLeaseProcedure:
 			leaseServiceRenewLeaseHandler.ServeHTTP(w, r)
+		case LeaseServiceCancelRequestProcedure:
+			leaseServiceCancelRequestHandler.ServeHTTP(w, r)
 		case LeaseServiceGetLeaseProcedure:
 			leaseServiceGetLeaseHandler.ServeHTTP(w, r)
 		case LeaseServiceListLeasesProcedure:
@@ -280,6 +323,10 @@ func (UnimplementedLeaseServiceHandler) RevokeLease(context.Context, *v1.RevokeL
 
 func (UnimplementedLeaseServiceHandler) RenewLease(context.Context, *v1.RenewLeaseRequest) (*v1.RenewLeaseResponse, error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("conclave.v1.LeaseService.RenewLease is not implemented"))
+}
+
+func (UnimplementedLeaseServiceHandler) CancelRequest(context.Context, *v1.CancelRequestRequest) (*v1.CancelRequestResponse, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("conclave.v1.LeaseService.CancelRequest is not implemented"))
 }
 
 func (UnimplementedLeaseServiceHandler) GetLease(context.Context, *v1.GetLeaseRequest) (*v1.GetLeaseResponse, error) {
