@@ -34,12 +34,16 @@ var bodies = map[string]func(g *generator, c *logv1.Command){
 	"detach_stream": func(g *generator, c *logv1.Command) {
 		c.Body = &logv1.Command_DetachStream{DetachStream: &logv1.DetachStream{LeaseId: g.lease(), Stream: g.stream()}}
 	},
+	"cancel_request": func(g *generator, c *logv1.Command) {
+		client := g.name("client", 2)
+		c.Body = &logv1.Command_CancelRequest{CancelRequest: &logv1.CancelRequest{Client: client, Sequence: max(g.next[client], 3) + 1 - uint64(g.small(4))}}
+	},
 	"expire_timers": func(g *generator, c *logv1.Command) {
 		c.Body = &logv1.Command_ExpireTimers{ExpireTimers: &logv1.ExpireTimers{Limit: g.small(4)}}
 	},
 	"acquire_mutex": func(g *generator, c *logv1.Command) {
 		c.Body = &logv1.Command_AcquireMutex{AcquireMutex: &logv1.AcquireMutex{
-			Name: g.mutex(), LeaseId: g.lease(), WaitMs: g.wait(), Reentrant: g.chance(),
+			Name: g.mutex(), LeaseId: g.lease(), WaitMs: g.wait(), Reentrant: g.chance(), Separate: g.chance(),
 			LockDelayMs: int64(g.small(2)) * 700, Card: g.card()}}
 	},
 	"release_mutex": func(g *generator, c *logv1.Command) {

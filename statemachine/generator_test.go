@@ -402,7 +402,7 @@ func TestEveryCommandIsGenerated(t *testing.T) {
 	for i := range fields.Len() {
 		name := string(fields.Get(i).Name())
 		if bodies[name] == nil {
-			t.Errorf("the generator does not make %s; add it to bodies in generator_test.go", name)
+			t.Errorf("the generator does not make %s; add it to bodies in generator_bodies_test.go", name)
 			continue
 		}
 		c := &logv1.Command{}

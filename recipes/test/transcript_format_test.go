@@ -25,6 +25,9 @@ func formatResult(result *logv1.Result) string {
 	if result.GetReplayed() {
 		again = " again"
 	}
+	if result.GetLost() {
+		again += ", but lost"
+	}
 	if refusal := result.GetRefusal(); refusal != nil {
 		return fmt.Sprintf("refused%s: %s (revision %d)\n", again, formatRefusal(refusal), result.GetRevision())
 	}

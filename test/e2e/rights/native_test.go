@@ -229,6 +229,7 @@ var native = []row{
 
 	{call: "conclave.v1.LeaseService/GrantLease", body: `{"ttl":"86400s"}`, needs: "insider"},
 	{call: "conclave.v1.KVService/Txn", body: `{}`, needs: "insider"},
+	{call: "conclave.v1.LeaseService/CancelRequest", body: `{"request":{"client":"$name-$mine","sequence":"1"}}`, needs: "insider"},
 	{call: "conclave.v1.LeaseService/RenewLease", body: `{"leaseId":"$mine"}`, needs: "user"},
 	{call: "conclave.v1.LeaseService/RenewLease", body: `{"leaseId":"$theirs"}`, needs: "admin lease"},
 	{call: "conclave.v1.LeaseService/RevokeLease", body: `{"leaseId":"$session","reason":"not $mine"}`, needs: "user", before: sessionOf(theCaller)},

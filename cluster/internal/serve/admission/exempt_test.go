@@ -68,7 +68,7 @@ var exemptRows = []string{
 	withInstance + `update_instance{service:"x" id:"i"}`, withInstance + `update_instance{service:"x" id:"i" status:INSTANCE_STATUS_DOWN metadata{key:"k"}}`,
 	withInstance + `deregister_instance{service:"x" id:"i"}`,
 	`set_rate{name:"x"}`, withToken + withToken + `cancel_rate{name:"x" reservation{due_ms:1000 serial:2}}`, `set_counter{name:"x"}`,
-	`add_counter{name:"x" delta:1}`, `take_ids{name:"x" count:1}`, `add_counter{name:"x" delta:1}; delete_counters{name:"x"}`,
+	`cancel_request{client:"c" sequence:1}`, `add_counter{name:"x" delta:1}`, `take_ids{name:"x" count:1}`, `add_counter{name:"x" delta:1}; delete_counters{name:"x"}`,
 	`await_counter{name:"x" lease_id:1 at_least:1 wait_ms:-1}; cancel_await{name:"x" lease_id:1 at_least:1}`,
 	withParty + `enter_barrier{name:"x" parties:2 lease_id:2}; leave_barrier{name:"x" round:$rev lease_id:1 wait_ms:1000}`,
 	withParty + `cancel_barrier{name:"x" lease_id:1}`, withParty + `break_barrier{name:"x"}`,
