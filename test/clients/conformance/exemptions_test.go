@@ -46,7 +46,6 @@ const (
 	noGevent    = "only threads of Python can be patched by gevent"
 	noDowngrade = "only the Go SDK can downgrade a hold"
 	ownSessions = "a Go program opens the sessions of its locks, workers and registrations itself"
-	multiplexed = "without a pipeline, all waits share an HTTP/2 connection"
 	oneAhead    = "a single handler claims nothing ahead, because it could block the return of those jobs"
 	ownLoop     = "an election loop or a worker has its own thread, outside the caller's block"
 	syncForks   = "a forked child has no event loop; the synchronous client tests the core's hooks"
@@ -55,9 +54,6 @@ const (
 var notForGo = map[string]string{
 	"Fork": noFork, "ForkWithoutHooks": noFork, "Presence/Fork": noFork, "Presence/ForkedChildOutlives": noFork,
 	"GreenThreads": noGevent,
-
-	"Shared/Fallback":                   multiplexed,
-	"Shared/FallbackWithSlowHandshakes": multiplexed,
 
 	"RegistrationInTheBackground":          ownSessions,
 	"RegistrationTakesOverAfterRejections": ownSessions,
@@ -127,7 +123,11 @@ var notForWrapper = map[string]string{
 	"Shared/SlotsAndReadersWait":             oneSession,
 	"Shared/CutConnection":                   oneCall,
 	"Shared/Fallback":                        oneCall,
-	"Shared/FallbackWithSlowHandshakes":      oneCall,
+	"Shared/FallbackLeavesDescriptors":       oneCall,
+	"Shared/OneSessionForOneName":            oneSession,
+	"Shared/LateCancel":                      oneSession,
+	"Shared/NotUpgraded":                     "a wrapper works before an upgrade is finalized",
+	"HandlerMarksItsJobs":                    "a child's command is another process, which adds its job under the claim's guard",
 	"Shared/FewConnections":                  oneCall,
 	"Shared/SlowWatch":                       oneCall,
 	"StringStaysAString":                     "a child gets and returns bytes",

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"strings"
 
+	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
 	conclave "github.com/conclavehq/conclave/sdk"
 )
 
@@ -45,6 +46,27 @@ var limitCases = map[string]func(*rig){
 		job := r.jobIn(id, conclave.JobDead)
 		reason := job.History[len(job.History)-1].Reason
 		r.require(job.Stack == "" && reason != "" && len(reason) < 100, "the job has the reason %q and the stack trace %q", reason, job.Stack)
+	},
+
+	// The mark lets the job in after new jobs have been stopped (guarantee Q23).
+	"HandlerMarksItsJobs": func(r *rig) {
+		marked := func(job *conclavev1.EnqueueRequest) bool { return job.GetContinuing() }
+		r.do("enqueue", fields{"name": "q", "value": "spawns"})
+		r.require(!marked(r.Calls("Enqueue")[0].Request.(*conclavev1.EnqueueRequest)), "a job from outside a handler is marked")
+		r.work(1)
+		var jobs []*conclavev1.EnqueueRequest
+		r.until("the handler's jobs", func() bool {
+			jobs = nil
+			for _, c := range r.Calls("") {
+				if job, ok := c.Request.(*conclavev1.EnqueueRequest); ok && job.GetQueue() == "next" {
+					jobs = append(jobs, job)
+				} else if txn, ok := c.Request.(*conclavev1.TxnRequest); ok && len(txn.GetSuccess()) > 0 && txn.GetSuccess()[0].GetEnqueue() != nil {
+					jobs = append(jobs, txn.GetSuccess()[0].GetEnqueue())
+				}
+			}
+			return len(jobs) >= 2
+		})
+		r.require(marked(jobs[0]) && marked(jobs[1]), "the handler's jobs are %v", jobs)
 	},
 
 	// No earlier attempt is in doubt, so the rejection is the outcome.

@@ -193,7 +193,7 @@ var lockCases = map[string]func(*rig){
 		r.relock(session)
 	},
 
-	// A cancellation that is still in transit would remove a new request.
+	// While the cancellation is in transit, the session still waits, and a new request would be rejected.
 	"LateCancel": func(r *rig) {
 		first, session := r.take("m"), r.session(longTTL)
 		lock := r.start("lock", fields{"name": "m", "session": session})
@@ -204,7 +204,7 @@ var lockCases = map[string]func(*rig){
 		}
 		canceled := sequence(r.Calls("AcquireMutex")[0])
 		isNew := func(c *proxy.Call) bool { return sequence(c) != canceled }
-		r.Handle("CancelAcquire", func(c *proxy.Call) {
+		r.Handle("CancelRequest", func(c *proxy.Call) {
 			for end := time.Now().Add(2 * time.Second); time.Now().Before(end) && !slices.ContainsFunc(r.Calls("AcquireMutex"), isNew); {
 				r.elapse(20 * time.Millisecond)
 			}
@@ -212,7 +212,7 @@ var lockCases = map[string]func(*rig){
 			c.Reply(c.Fetch())
 		})
 		rival, taken := r.rival(), make(chan struct{})
-		go func() { // the new request must wait too, because a cancellation spares a hold that did not
+		go func() { // so that the new request waits too
 			if _, err := rival.Mutex("m").Lock(r.ctx); err == nil {
 				close(taken)
 			}

@@ -207,6 +207,13 @@ func (o *operation) never(kind string) {
 	o.require(changed != nil, "%s %d: unexpected %+v", o.op, o.id, m)
 }
 
+// ended reports whether the response has arrived, and leaves it for response.
+func (o *operation) ended() bool {
+	o.driver.mu.Lock()
+	defer o.driver.mu.Unlock()
+	return slices.ContainsFunc(o.driver.messages[o.id], func(m message) bool { return m.Event == "" })
+}
+
 func (o *operation) response() message {
 	m, arrived := o.next(o.brief(), "")
 	o.require(arrived, "%s %d: no response", o.op, o.id)

@@ -210,7 +210,7 @@ var sdkSessionCases = map[string]func(*rig){
 
 	// Promise T5: the cancellation of a Lock is delayed until the session has asked again.
 	"LateCancelKeepsAMultiLock": func(r *rig) {
-		first, s, endOutage := r.take("m"), r.sessionOf(r.streamless(profile.Lock), time.Hour), r.outage("CancelAcquire")
+		first, s, endOutage := r.take("m"), r.sessionOf(r.streamless(profile.Lock), time.Hour), r.outage("CancelRequest")
 		ctx, cancel := context.WithCancel(r.ctx)
 		defer cancel()
 		canceled := inBackground(func() error { return errorOf(s.Mutex("m", conclave.WithWait(2*time.Second)).Lock(ctx)) })

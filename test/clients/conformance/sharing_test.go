@@ -2,22 +2,22 @@ package conformance
 
 import (
 	"fmt"
+	"os/exec"
 	"slices"
 	"strings"
 	"sync/atomic"
 	"time"
 
+	"connectrpc.com/connect"
+
+	"github.com/conclavehq/conclave/internal/dev/testkit"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
 	conclave "github.com/conclavehq/conclave/sdk"
 	"github.com/conclavehq/conclave/test/clients/conformance/proxy"
 )
 
-const (
-	// fewConnections is enough for any number of waits and watches.
-	fewConnections = 30
-	// plainConnections is the most that a client may have for waits without a pipeline.
-	plainConnections = 600
-)
+// fewConnections is enough for any number of waits and watches.
+const fewConnections = 30
 
 // startMany starts n requests.
 func (r *rig) startMany(n int, op string, with func(i int) fields) (all []*operation) {
@@ -52,28 +52,20 @@ func (r *rig) openCalls(method string, delivered bool) int {
 	return len(slices.DeleteFunc(r.Calls(method), func(c *proxy.Call) bool { return !c.Open() || delivered && c.Messages() == 0 }))
 }
 
-// waitsTakeTurns starts more waits than may have a connection. They must not block a watch or a lock.
-func waitsTakeTurns(r *rig) {
-	const followers = plainConnections + 100
-	r.RejectPipelines()
-	r.enqueue(conclave.WithDedup("d"))
-	hold := r.lock(3 * ttl)
-	watch := r.start("watch", fields{"key": "k/"})
-	r.streaming("Watch")
-	waits := r.startMany(followers, "follow", func(int) fields { return fields{"name": "q", "key": "d"} })
-	for end := time.Now().Add(3 * ttl); time.Now().Before(end); r.elapse(100 * time.Millisecond) {
-		open := r.openCalls("WaitJob", false)
-		r.require(open <= plainConnections, "%d waits have a connection each", open)
+// follows starts waits for the job with the deduplication ID "d".
+func (r *rig) follows(n int) []*operation {
+	return r.startMany(n, "follow", func(int) fields { return fields{"name": "q", "key": "d"} })
+}
+
+// limitDescriptors continues with a driver that can open only n files.
+func (r *rig) limitDescriptors(n int) {
+	unlimited := r.command
+	r.spares, r.borrowed = nil, false
+	r.command = func() *exec.Cmd {
+		inner := unlimited()
+		return commandIn(inner.Dir, append([]string{"sh", "-c", fmt.Sprintf(`ulimit -n %d && exec "$@"`, n), "sh"}, inner.Args...)...)()
 	}
-	r.put("k/1")
-	watch.sees("k/1")
-	r.do("release", fields{"of": r.acquired("free", 3*ttl)})
-	r.require(hold.held(), "the hold was lost")
-	r.do("release", fields{"of": hold})
-	r.ackNext("")
-	for _, wait := range waits {
-		wait.ok()
-	}
+	r.restart()
 }
 
 // sharingCases are about the connections and sessions that the callers of one client share.
@@ -90,7 +82,7 @@ var sharingCases = map[string]func(*rig){
 		watches := r.startMany(watchers, "watch", func(int) fields { return fields{"key": "k/", "revision": start} })
 		r.until("all watches", func() bool { return len(r.Calls("Watch")) >= watchers })
 		waits := slices.Concat(
-			r.startMany(followers, "follow", func(int) fields { return fields{"name": "q", "key": "d"} }),
+			r.follows(followers),
 			r.startMany(waiters, "lock", func(i int) fields { return fields{"name": fmt.Sprint("m", i), "ttl_ms": longTTL} }))
 		r.until("all waits for the job", func() bool { return len(r.Calls("WaitJob")) >= 2*followers })
 		for i := range waiters {
@@ -187,12 +179,68 @@ var sharingCases = map[string]func(*rig){
 		r.require(renewals[1].Connection() != renewals[0].Connection(), "the retry used the silent connection")
 	},
 
-	"Shared/Fallback": waitsTakeTurns,
+	// The same, but the wait's connection is silent too. Otherwise the session would get a grant that nobody uses.
+	"Shared/SilentConnectionOfAWait": func(r *rig) {
+		r.restart("CONCLAVE_ENDPOINTS=" + r.URLs[0])
+		first := r.take("m")
+		arrived, _ := r.delay("AcquireMutex")
+		lock := r.start("lock", fields{"name": "m", "ttl_ms": r.failoverTTL()})
+		r.waiters("m", 1)
+		r.require(r.Calls("AcquireMutex")[0].Pipelined(), "the wait is on a connection without pings")
+		r.must(first.Unlock(r.brief()))
+		r.await("the grant", arrived)
+		r.Once("RenewLease", (*proxy.Call).Hang)
+		lock.ok()
+	},
 
-	// Connecting all waits takes longer than a turn. If that time counted, no request would be sent.
-	"Shared/FallbackWithSlowHandshakes": func(r *rig) {
-		r.SlowHandshakes(12 * time.Millisecond)
-		waitsTakeTurns(r)
+	// The proxy has only HTTP/1.1, and passes no upgrade. Waits must not outlast its timeout, or block other calls.
+	"Shared/Fallback": func(r *rig) {
+		const followers, proxyTimeout = 150, 10 * time.Second
+		r.OnlyHTTP1()
+		r.restart()
+		r.enqueue(conclave.WithDedup("d"))
+		rival, hold := r.take("busy"), r.lock(3*ttl)
+		watch := r.start("watch", fields{"key": "k/"})
+		r.streaming("Watch")
+		waits := append(r.follows(followers), r.start("lock", fields{"name": "busy", "ttl_ms": 3 * ttl}))
+		r.waiters("busy", 1)
+		r.until("a connection for each wait", func() bool { return r.openCalls("WaitJob", false) >= followers })
+		r.put("k/1")
+		watch.sees("k/1")
+		r.do("release", fields{"of": r.acquired("free", 3*ttl)})
+		position := r.mutex("busy").Waiters[0].Ticket
+		r.until("the wait to be resent", func() bool { return len(r.Calls("AcquireMutex")) > 3 })
+		for _, c := range slices.Concat(r.Calls("WaitJob"), r.Calls("AcquireMutex")) {
+			r.require(!c.Open() || time.Since(c.Arrived) < proxyTimeout+2*time.Second, "%s has been silent since %v", c.Method, c.Arrived)
+		}
+		r.require(hold.held() && r.mutex("busy").Waiters[0].Ticket == position, "the hold or the position was lost")
+		r.must(rival.Unlock(r.brief()))
+		r.ackNext("")
+		for _, wait := range waits {
+			wait.ok()
+		}
+	},
+
+	"Shared/FallbackLeavesDescriptors": func(r *rig) {
+		const descriptors = 256
+		r.OnlyHTTP1()
+		r.limitDescriptors(descriptors)
+		r.enqueue(conclave.WithDedup("d"))
+		hold := r.lock(longTTL)
+		waits := r.follows(descriptors / 4)
+		r.until("the first waits", func() bool { return r.openCalls("WaitJob", false) >= descriptors/4 })
+		for range descriptors/2 + 1 - len(waits) {
+			calls := len(r.Calls("WaitJob"))
+			waits = append(waits, r.follows(1)...)
+			testkit.Poll(time.Second, func() bool { return len(r.Calls("WaitJob")) >= calls+2 || waits[len(waits)-1].ended() })
+		}
+		r.until("a wait to fail", func() bool { return slices.ContainsFunc(waits, (*operation).ended) })
+		r.do("release", fields{"of": hold})
+		r.ackNext("")
+		for _, wait := range waits {
+			m := wait.response()
+			r.require(m.Error == "" || m.Error == "TOO_MANY" && strings.Contains(m.Message, "Upgrade"), "a wait has failed with %s: %s", m.Error, m.Message)
+		}
 	},
 
 	// Without a pipeline, no ping finds the silence.
@@ -243,6 +291,54 @@ var sharingCases = map[string]func(*rig){
 		second.never("")
 		r.do("release", fields{"of": first})
 		second.ok()
+	},
+
+	"Shared/OneSessionForOneName": func(r *rig) {
+		const callers = 40
+		for name, kind := range map[string]fields{"alone": {}, "slots": {"slots": 1}} {
+			first := r.take(name)
+			kind["name"], kind["ttl_ms"] = name, longTTL
+			var waits []*operation
+			for i := range int64(callers) {
+				waits = append(waits, r.start("lock", kind))
+				r.waiters(name, i+1)
+			}
+			for i := 0; i < callers; i += 2 {
+				waits[i].cancel()
+				waits[i].fails("CANCELED")
+			}
+			r.waiters(name, callers/2)
+			r.must(first.Unlock(r.brief()))
+			for i := 1; i < callers; i += 2 {
+				waits[i].ok()
+				r.require(r.mutex(name).Waiting == int64(callers-i)/2, "two callers hold %s", name)
+				r.do("release", fields{"of": waits[i]})
+			}
+		}
+		r.startMany(3, "lead", func(int) fields { return fields{"name": "e", "ttl_ms": longTTL} })
+		r.until("three campaigns", func() bool { return len(r.Calls("Campaign")) >= 3 })
+		r.require(r.Count("GrantLease") <= 2, "the callers have %d sessions", r.Count("GrantLease"))
+	},
+
+	// The late cancellation must spare the next request of the same session.
+	"Shared/LateCancel": func(r *rig) {
+		granted, _ := r.delay("AcquireMutex")
+		lock := r.start("lock", fields{"name": "m", "ttl_ms": longTTL})
+		r.await("the grant", granted)
+		canceled, deliver := r.delay("CancelRequest")
+		lock.cancel()
+		r.await("the cancellation", canceled)
+		next := r.acquired("m", longTTL)
+		deliver <- false
+		r.until("the cancellation to be resent", func() bool { return len(r.Calls("CancelRequest")) > 1 })
+		next.keepsItsSession()
+	},
+
+	"Shared/NotUpgraded": func(r *rig) {
+		r.Handle("AcquireMutex", func(c *proxy.Call) {
+			c.Reject(connect.CodeFailedPrecondition, &conclavev1.ErrorInfo{Reason: conclavev1.ErrorReason_ERROR_REASON_NOT_UPGRADED})
+		})
+		r.start("lock", fields{"name": "m", "ttl_ms": longTTL}).fails("NOT_UPGRADED")
 	},
 
 	"Shared/SlotsAndReadersWait": func(r *rig) {

@@ -36,10 +36,7 @@ var cases = func() map[string]func(*rig) {
 }()
 
 // crowdedCases start hundreds of waits, which fills a core.
-var crowdedCases = []string{"Shared/Fallback", "Shared/FallbackWithSlowHandshakes", "Shared/FewConnections"}
-
-// onlyOpen is the case that TestProduction lacks, because TLS handshakes would keep a client below its limit.
-const onlyOpen = "Shared/Fallback"
+var crowdedCases = []string{"Shared/Fallback", "Shared/FallbackLeavesDescriptors", "Shared/FewConnections"}
 
 // TestProduction runs each rule in each client.
 func TestProduction(t *testing.T) {
@@ -48,7 +45,7 @@ func TestProduction(t *testing.T) {
 	runCases(t, c, append(clients, wrapper), func(of *client) []string {
 		return append(pairwiseCells(of), slices.DeleteFunc(slices.Sorted(maps.Keys(cases)), func(name string) bool {
 			_, isCell := cells[name]
-			return isCell || name == onlyOpen
+			return isCell
 		})...)
 	})
 }
@@ -59,7 +56,7 @@ func TestOpen(t *testing.T) {
 	runCases(t, openCluster(t), append(clients, wrapper), func(*client) []string {
 		return []string{
 			"AckClaimsTheNextJob", "BreakIsPushed", "CutOff", "Discovery", "LostResponse", "NextNode", "Presence/Killed/lock",
-			"Presence/OneCut", "Shared/CutConnection", onlyOpen, "Shared/SilentConnection", "WatchResumes",
+			"Presence/OneCut", "Shared/CutConnection", "Shared/Fallback", "Shared/SilentConnection", "WatchResumes",
 		}
 	})
 }

@@ -42,8 +42,8 @@ func (r *rig) addUserAgain() {
 
 // deniedAfterTheGrant loses the response with a grant, and denies some methods from then on. The session
 // must not keep the mutex.
-func deniedAfterTheGrant(r *rig, cancel bool, denied ...string) {
-	session := r.session(ttl)
+func deniedAfterTheGrant(r *rig, cancel bool, denied ...string) (session *operation) {
+	session = r.session(ttl)
 	arrived, deliver := r.delay("AcquireMutex")
 	lock := r.start("lock", fields{"name": "m", "session": session})
 	r.await("the grant", arrived)
@@ -55,7 +55,7 @@ func deniedAfterTheGrant(r *rig, cancel bool, denied ...string) {
 	}
 	lock.fails()
 	r.take("m")
-	session.lostByNow()
+	return session
 }
 
 // deniedWait resends a wait for the mutex m, and denies it from then on. The session has the returned hold too.
@@ -112,13 +112,15 @@ func releaseAfterALoss(r *rig, denied ...string) (other *operation) {
 
 // userCases are about changes to the client's user.
 var userCases = map[string]func(*rig){
-	"DeniedResend":  func(r *rig) { deniedAfterTheGrant(r, false, "AcquireMutex", "CancelAcquire", "ReleaseMutex") },
-	"DeniedRelease": func(r *rig) { deniedAfterTheGrant(r, true, "CancelAcquire", "ReleaseMutex") },
+	"DeniedResend": func(r *rig) {
+		deniedAfterTheGrant(r, false, "AcquireMutex", "CancelRequest", "ReleaseMutex").lostByNow()
+	},
+	"DeniedRelease": func(r *rig) { deniedAfterTheGrant(r, true, "CancelRequest", "ReleaseMutex").lostByNow() },
 
 	"DeniedWait":       func(r *rig) { deniedWait(r, fields{}).keepsItsSession() },
 	"DeniedSharedWait": func(r *rig) { deniedWait(r, fields{"shared": true}).keepsItsSession() },
-	// The grant needed no wait, so a cancellation does not release it.
-	"DeniedResendOfAGrant": func(r *rig) { deniedAfterTheGrant(r, false, "AcquireMutex") },
+	// A cancellation needs no permission, and also releases a grant that needed no wait.
+	"DeniedResendOfAGrant": func(r *rig) { deniedAfterTheGrant(r, false, "AcquireMutex", "ReleaseMutex").never("lost") },
 
 	"DeniedReleaseOfALostLock": func(r *rig) { releaseAfterALoss(r, resource).keepsItsSession() },
 	"DeniedReleaseAfterALoss":  func(r *rig) { releaseAfterALoss(r, resource, resource+"-2") },

@@ -8,15 +8,13 @@ import (
 	"errors"
 	"io"
 	"log"
+	"net"
 	"net/http"
 	"net/http/httptest"
 	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
-	"time"
-
-	"github.com/conclavehq/conclave/internal/pause"
 )
 
 // Handler decides the fate of a call. Calls are handled concurrently.
@@ -33,16 +31,17 @@ type Proxy struct {
 	stop     context.CancelFunc
 
 	rejects   atomic.Bool // set by RejectPipelines
-	pipelines sync.Map    // the keys are the open ones
-
-	handshaking   sync.Mutex // protects handshakeTime, and is held for that long by each TLS handshake
-	handshakeTime time.Duration
+	onlyHTTP1 atomic.Bool
+	pipelines sync.Map // the keys are the open ones
 
 	mu       sync.Mutex // protects the fields below
 	handlers map[string]Handler
 	frozen   map[int]bool
 	calls    []*Call
 }
+
+// connectionKey is the key of a request's connection in its context.
+type connectionKey struct{}
 
 // Start starts a proxy for the URLs of nodes. Both TLS configurations are nil for plain HTTP.
 func Start(nodes []string, server, client *tls.Config) *Proxy {
@@ -54,6 +53,9 @@ func Start(nodes []string, server, client *tls.Config) *Proxy {
 	for node, target := range nodes {
 		s := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { p.serve(node, target, w, r) }))
 		s.Config.ErrorLog = log.New(io.Discard, "", 0) // clients end in the middle of handshakes
+		s.Config.ConnContext = func(ctx context.Context, c net.Conn) context.Context {
+			return context.WithValue(ctx, connectionKey{}, c)
+		}
 		if server == nil {
 			s.Config.Protocols = new(http.Protocols)
 			s.Config.Protocols.SetHTTP1(true)
@@ -62,7 +64,14 @@ func Start(nodes []string, server, client *tls.Config) *Proxy {
 		} else {
 			s.TLS, s.EnableHTTP2 = server.Clone(), true
 			s.TLS.NextProtos = []string{"h2", "http/1.1"}
-			s.TLS.GetConfigForClient = p.delayHandshake
+			plain := server.Clone()
+			plain.NextProtos = []string{"http/1.1"}
+			s.TLS.GetConfigForClient = func(*tls.ClientHelloInfo) (*tls.Config, error) {
+				if p.onlyHTTP1.Load() {
+					return plain, nil
+				}
+				return nil, nil // keeps the listener's configuration
+			}
 			s.StartTLS()
 		}
 		p.servers, p.URLs = append(p.servers, s), append(p.URLs, s.URL)
@@ -88,21 +97,17 @@ func (p *Proxy) StopListening() (err error) {
 	return err
 }
 
-// SlowHandshakes makes TLS handshakes run one at a time, and take at least d each, as on a busy CPU.
-func (p *Proxy) SlowHandshakes(d time.Duration) {
-	p.handshaking.Lock()
-	defer p.handshaking.Unlock()
-	p.handshakeTime = d
-}
-
-func (p *Proxy) delayHandshake(*tls.ClientHelloInfo) (*tls.Config, error) {
-	p.handshaking.Lock()
-	defer p.handshaking.Unlock()
-	pause.For(p.ctx, p.handshakeTime)
-	return nil, nil // keeps the listener's configuration
+// OnlyHTTP1 makes the proxy reject pipelines, and HTTP/2 on new connections, as nginx does with its defaults.
+func (p *Proxy) OnlyHTTP1() {
+	p.onlyHTTP1.Store(true)
+	p.RejectPipelines()
 }
 
 func (p *Proxy) serve(node int, target string, w http.ResponseWriter, r *http.Request) {
+	if r.ProtoMajor == 2 && p.onlyHTTP1.Load() { // without TLS, nothing was negotiated
+		_ = r.Context().Value(connectionKey{}).(net.Conn).Close() // the client may have closed it
+		return
+	}
 	if strings.HasSuffix(r.URL.Path, ".PipelineService/WatchMany") && !p.rejects.Load() {
 		p.serveWatches(node, target, w, r)
 		return
