@@ -59,15 +59,10 @@ func TestMutants(t *testing.T) {
 		t.Skip("runs in make mutants")
 	}
 	production, _ := productionCluster(t)
-	open := openCluster(t)
 	eachMutant(t, func(t *testing.T, client *client, m mutant) {
 		start := client.mutated(t, m) // before any case runs, which a compiler would slow down
 		t.Parallel()
-		c := production
-		if m.Case == onlyOpen {
-			c = open
-		}
-		failure, report := (&player{cluster: c, client: client, start: start}).play(t, m.Case, cases[m.Case])
+		failure, report := (&player{cluster: production, client: client, start: start}).play(t, m.Case, cases[m.Case])
 		switch {
 		case failure == "":
 			t.Errorf("the mutant passes %s\n%s", m.Case, report)

@@ -208,12 +208,12 @@ var sharingCases = map[string]func(*rig){
 		r.put("k/1")
 		watch.sees("k/1")
 		r.do("release", fields{"of": r.acquired("free", 3*ttl)})
-		position := r.mutex("busy").Waiters[0].Ticket
+		position := r.mutex("busy").Waiters[0].Since
 		r.until("the wait to be resent", func() bool { return len(r.Calls("AcquireMutex")) > 3 })
 		for _, c := range slices.Concat(r.Calls("WaitJob"), r.Calls("AcquireMutex")) {
 			r.require(!c.Open() || time.Since(c.Arrived) < proxyTimeout+2*time.Second, "%s has been silent since %v", c.Method, c.Arrived)
 		}
-		r.require(hold.held() && r.mutex("busy").Waiters[0].Ticket == position, "the hold or the position was lost")
+		r.require(hold.held() && r.mutex("busy").Waiters[0].Since == position, "the hold or the position was lost")
 		r.must(rival.Unlock(r.brief()))
 		r.ackNext("")
 		for _, wait := range waits {
