@@ -51,7 +51,7 @@ func (r *rig) jobIn(id conclave.JobID, state conclave.JobState) (job *conclave.J
 // closeBefore closes the client of a running worker while the response with a job is delayed, and checks
 // that the job keeps its attempt.
 func (r *rig) closeBefore(deliver chan<- bool, worker *operation, id conclave.JobID) {
-	returned, confirm := r.delay("NackJob")
+	returned, confirm := r.delay("NackJob", "CancelRequest")
 	closing := r.start("release", fields{"of": worker})
 	select {
 	case <-returned: // the client has not waited for the response

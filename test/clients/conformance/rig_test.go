@@ -294,12 +294,12 @@ func (r *rig) streaming(method string) {
 	})
 }
 
-// delay holds back the next successful response of a method. It returns a channel that is closed when
+// delay holds back the next successful response of some methods. It returns a channel that is closed when
 // that has arrived, and one that takes whether to deliver it or to abort the call.
-func (r *rig) delay(method string) (<-chan struct{}, chan<- bool) {
+func (r *rig) delay(methods ...string) (<-chan struct{}, chan<- bool) {
 	arrived, deliver, first := make(chan struct{}), make(chan bool, 1), make(chan struct{}, 1)
 	first <- struct{}{}
-	r.Handle(method, func(c *proxy.Call) {
+	handler := func(c *proxy.Call) {
 		res := c.Fetch()
 		if res.Message == nil {
 			c.Reply(res)
@@ -321,7 +321,10 @@ func (r *rig) delay(method string) (<-chan struct{}, chan<- bool) {
 		case <-r.ctx.Done():
 		}
 		c.Abort()
-	})
+	}
+	for _, method := range methods {
+		r.Handle(method, handler)
+	}
 	return arrived, deliver
 }
 
