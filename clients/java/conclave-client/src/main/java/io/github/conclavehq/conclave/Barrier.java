@@ -5,7 +5,6 @@ import io.github.conclavehq.conclave.internal.session.GrantKey;
 import io.github.conclavehq.conclave.internal.session.Lease;
 import io.github.conclavehq.conclave.internal.session.Leases;
 import io.github.conclavehq.conclave.internal.util.Args;
-import io.github.conclavehq.conclave.internal.wire.Request;
 import io.github.conclavehq.conclave.internal.wire.Wire;
 import java.time.Duration;
 import java.util.List;
@@ -69,7 +68,7 @@ public final class Barrier {
      */
     public Round enter() {
         try (Wait wait = newWait(toString())) {
-            return new Round(this, wait.acquire(null, ttlMs, false, lease -> entering(lease, wait)));
+            return new Round(this, wait.asParty().acquire(null, ttlMs, false, lease -> entering(lease, wait)));
         }
     }
 
@@ -117,17 +116,14 @@ public final class Barrier {
                         .card(lease.card)
                         .waitField(wait.duration())
                         .waitForever(wait.forever()),
-                () -> cancel(lease),
+                true,
                 entered -> List.of(new GrantKey(Wire.LostKind.BARRIER, name, entered.round, 0, 0)),
+                entered -> entered.lost,
                 key -> leave(lease, key.token()).lost(true));
     }
 
     Wire.LeaveBarrierRequest leave(Lease lease, long round) {
         return new Wire.LeaveBarrierRequest().name(name).round(round).leaseId(lease.id);
-    }
-
-    Request<?> cancel(Lease lease) {
-        return new Wire.CancelBarrierRequest().name(name).leaseId(lease.id);
     }
 
     @Override

@@ -2,16 +2,13 @@ package io.github.conclavehq.conclave;
 
 import io.github.conclavehq.conclave.internal.call.Caller;
 import io.github.conclavehq.conclave.internal.error.Errors;
-import io.github.conclavehq.conclave.internal.session.Acquisition;
 import io.github.conclavehq.conclave.internal.session.Lease;
 import io.github.conclavehq.conclave.internal.session.Leases;
 import io.github.conclavehq.conclave.internal.util.Args;
 import io.github.conclavehq.conclave.internal.util.Time;
-import io.github.conclavehq.conclave.internal.wire.Request;
 import io.github.conclavehq.conclave.internal.wire.Wire;
 import java.time.Duration;
 import java.util.List;
-import java.util.function.Supplier;
 
 /** A number that all clients share. Every name is a counter that is 0. */
 public final class Counter {
@@ -88,26 +85,21 @@ public final class Counter {
     private long await(long atLeast, double timeoutMs) {
         List<String> subject = List.of("counter \"" + name + "\" at " + atLeast);
         try (Wait wait = new Wait(leases, subject, timeoutMs, leases.rpc.closing)) {
-            return wait.await(null, lease -> plan(lease, wait, atLeast)).value;
+            return wait.await(null, lease -> request(lease, wait, atLeast)).value;
         } catch (ConclaveException e) { // a request that does not wait is rejected as out of bounds
             throw Errors.is(e, Reason.OUT_OF_BOUNDS) ? Errors.of(Reason.WAIT_TIMEOUT, e.getMessage(), e) : e;
         }
     }
 
-    private Acquisition.Plan<Wire.AwaitCounterResponse> plan(Lease lease, Wait wait, long atLeast) {
-        Supplier<Request<?>> cancel =
-                () -> new Wire.CancelAwaitRequest().name(name).leaseId(lease.id).atLeast(atLeast);
-        return new Acquisition.Plan<>(
-                new Wire.AwaitCounterRequest()
-                        .name(name)
-                        .atLeast(atLeast)
-                        .leaseId(lease.id)
-                        .card(lease.card)
-                        .waitField(wait.duration())
-                        .waitForever(wait.forever()),
-                wait.blocks() ? cancel : null,
-                reached -> List.of(),
-                key -> cancel.get());
+    private Wire.AwaitCounterRequest request(Lease lease, Wait wait, long atLeast) {
+        return new Wire.AwaitCounterRequest()
+                .name(name)
+                .atLeast(atLeast)
+                .separate(true)
+                .leaseId(lease.id)
+                .card(lease.card)
+                .waitField(wait.duration())
+                .waitForever(wait.forever());
     }
 
     /** Deletes the counter, unless it has issued IDs, and reports whether it has done so. */

@@ -99,16 +99,16 @@ public final class Election {
         return new Acquisition.Plan<>(
                 new Wire.CampaignRequest()
                         .name(name)
+                        .separate(true)
                         .leaseId(lease.id)
                         .card(lease.card)
                         .value(Values.of(value))
                         .priority(priority)
                         .waitField(wait.duration())
                         .waitForever(wait.forever()),
-                wait.blocks()
-                        ? () -> new Wire.CancelCampaignRequest().name(name).leaseId(lease.id)
-                        : null,
+                wait.blocks(),
                 won -> List.of(new GrantKey(Wire.LostKind.ELECTION, name, won.term, 0, 0)),
+                won -> won.lost,
                 key -> new Wire.ResignRequest().name(name).term(key.token()));
     }
 

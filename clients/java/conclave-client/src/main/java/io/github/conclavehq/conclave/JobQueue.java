@@ -57,7 +57,7 @@ public final class JobQueue {
      * @throws OutcomeUnknownException if the job may or may not have been added
      */
     public Enqueued enqueue(NewJob job, Guard... guards) {
-        return Sends.during(leases.rpc, sends -> send(List.of(job.toWire(name, sends.headers(name))), guards))
+        return Sends.during(leases.rpc, sends -> send(List.of(job.toRequest(name, sends.headers(name))), guards))
                 .get(0);
     }
 
@@ -74,7 +74,7 @@ public final class JobQueue {
 
     private List<Enqueued> sendInBatches(List<NewJob> jobs, Map<String, String> headers, Guard... guards) {
         List<Wire.EnqueueRequest> requests =
-                jobs.stream().map(job -> job.toWire(name, headers)).toList();
+                jobs.stream().map(job -> job.toRequest(name, headers)).toList();
         List<Enqueued> added = new ArrayList<>();
         List<Wire.EnqueueRequest> batch = new ArrayList<>();
         int bytes = 0;
@@ -342,7 +342,6 @@ public final class JobQueue {
                     leases.rpc.log.debug("waiting for a job of \"" + name + "\" failed, retrying: " + e.getMessage());
                     signal.pause(Math.min(backoff.next(0), deadline - Time.ms()));
                 }
-                request.resumed |= waitMs > 0; // hundreds of long waits must not delay a new lock or watch
                 if (Time.ms() >= deadline) {
                     throw Errors.of(
                             Reason.WAIT_TIMEOUT, "a job of queue \"" + name + "\" has not ended in time", outage);

@@ -266,28 +266,10 @@ public final class Mutex {
     private Wait.Won request(double waitMs) {
         List<Wire.HoldRef> keeps = locks.keeps();
         try (Wait wait = new Wait(locks.leases, subjects(), waitMs, locks.leases.rpc.closing)) {
-            // The server must see a nested request, to detect a deadlock.
-            if (shared || session != null || !wait.blocks() || !keeps.isEmpty()) {
-                return send(wait, keeps);
-            }
-            String line = String.join("\0", names);
-            locks.admit(line, wait);
-            Wait.Won won;
-            try {
-                won = send(wait, keeps);
-            } catch (RuntimeException | Error e) {
-                locks.leave(line);
-                throw e;
-            }
-            won.seat().freed.thenRun(() -> locks.leave(line));
-            return won;
+            boolean whole = !shared && names.size() == 1;
+            return wait.acquire(
+                    session, ttlMs, shared, lease -> whole ? whole(lease, wait, keeps) : parts(lease, wait, keeps));
         }
-    }
-
-    private Wait.Won send(Wait wait, List<Wire.HoldRef> keeps) {
-        boolean whole = !shared && names.size() == 1;
-        return wait.acquire(
-                session, ttlMs, shared, lease -> whole ? whole(lease, wait, keeps) : parts(lease, wait, keeps));
     }
 
     private Acquisition.Plan<?> whole(Lease lease, Wait wait, List<Wire.HoldRef> keeps) {
@@ -295,19 +277,20 @@ public final class Mutex {
         return new Acquisition.Plan<>(
                 new Wire.AcquireMutexRequest()
                         .name(name)
+                        .separate(true)
                         .leaseId(lease.id)
                         .card(lease.card)
                         .lockDelay(lockDelay)
                         .waitField(wait.duration())
                         .waitForever(wait.forever())
                         .keeps(keeps),
-                wait.blocks() ? () -> new Wire.CancelAcquireRequest().name(name).leaseId(lease.id) : null,
+                wait.blocks(),
                 granted -> List.of(GrantKey.hold(name, granted.token, 0)),
+                granted -> granted.lost,
                 key -> new Wire.ReleaseMutexRequest().name(name).token(key.token()));
     }
 
     private Acquisition.Plan<?> parts(Lease lease, Wait wait, List<Wire.HoldRef> keeps) {
-        long ask = lease.asks.incrementAndGet();
         List<Wire.LockPart> parts = names.stream()
                 .map(name ->
                         new Wire.LockPart().name(name).units(shared ? 1 : 0).room(slots))
@@ -315,23 +298,19 @@ public final class Mutex {
         return new Acquisition.Plan<>(
                 new Wire.AcquireLocksRequest()
                         .parts(parts)
-                        .ask(ask)
+                        .separate(true)
                         .leaseId(lease.id)
                         .card(lease.card)
                         .lockDelay(lockDelay)
                         .waitField(wait.duration())
                         .waitForever(wait.forever())
                         .keeps(keeps),
-                wait.blocks()
-                        ? () -> new Wire.CancelLocksRequest()
-                                .names(names)
-                                .ask(ask)
-                                .leaseId(lease.id)
-                        : null,
+                wait.blocks(),
                 won -> IntStream.range(0, names.size())
                         .mapToObj(
                                 i -> GrantKey.hold(names.get(i), won.token, won.slots.isEmpty() ? 0 : won.slots.get(i)))
                         .toList(),
+                won -> won.lost,
                 key -> new Wire.ReleaseLocksRequest().holds(List.of(key.toHoldRef())));
     }
 

@@ -114,6 +114,11 @@ public final class NewJob {
         return with(job -> job.headers.put(name, value));
     }
 
+    /** Returns the request that adds the job now. The mark of a handler's job lets a backlog drain at a limit. */
+    Wire.EnqueueRequest toRequest(String queue, Map<String, String> headers) {
+        return toWire(queue, headers).continuing(Block.grants().stream().anyMatch(Job.class::isInstance));
+    }
+
     Wire.EnqueueRequest toWire(String queue, Map<String, String> headers) {
         Wire.EnqueueRequest job = new Wire.EnqueueRequest().queue(queue).headers(new TreeMap<>());
         fields.accept(job);

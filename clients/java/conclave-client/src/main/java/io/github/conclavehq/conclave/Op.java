@@ -57,7 +57,7 @@ public final class Op {
     /** Adds a job. */
     public static Op enqueue(String queue, NewJob job) {
         Args.name("the name of a queue", queue);
-        return new Op(sends -> new Wire.TxnOp().enqueue(job.toWire(queue, sends.headers(queue))), null);
+        return new Op(sends -> new Wire.TxnOp().enqueue(job.toRequest(queue, sends.headers(queue))), null);
     }
 
     /**

@@ -238,8 +238,7 @@ public final class Registration extends Loop {
         }
         double deadline = Time.ms() + timeoutMs;
         while (true) {
-            Leases.Reservation reservation =
-                    leases.share(settings, List.of(toString()), false, stop, deadline - Time.ms());
+            Leases.Reservation reservation = leases.share(settings, List.of(toString()), stop, deadline - Time.ms());
             try {
                 register(new InstanceReservation(reservation, instance.service(), instance.id()), deadline - Time.ms());
                 return;

@@ -2,7 +2,6 @@ package io.github.conclavehq.conclave;
 
 import io.github.conclavehq.conclave.internal.error.Errors;
 import io.github.conclavehq.conclave.internal.error.Signal;
-import io.github.conclavehq.conclave.internal.session.Acquisition;
 import io.github.conclavehq.conclave.internal.session.Lease;
 import io.github.conclavehq.conclave.internal.wire.Wire;
 import java.util.List;
@@ -43,12 +42,9 @@ public final class Round extends Grant implements AutoCloseable {
         state.release = barrier.leave(lease, token());
         String subject = "leaving " + barrier;
         try (Wait wait = barrier.newWait(subject)) {
-            Acquisition.Plan<Wire.LeaveBarrierResponse> plan = new Acquisition.Plan<>(
-                    barrier.leave(lease, token()).waitField(wait.duration()).waitForever(wait.forever()),
-                    () -> barrier.cancel(lease),
-                    left -> List.of(),
-                    key -> state.release);
-            wait.await(new Session(lease), same -> plan);
+            Wire.LeaveBarrierRequest request =
+                    barrier.leave(lease, token()).waitField(wait.duration()).waitForever(wait.forever());
+            wait.await(new Session(lease), same -> request);
             entry.releasedByTxn();
         } catch (ConclaveException e) {
             // The request may not have arrived. Its cancellation must end before this session can enter again.

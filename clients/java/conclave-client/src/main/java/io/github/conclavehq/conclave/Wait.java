@@ -9,6 +9,7 @@ import io.github.conclavehq.conclave.internal.session.Lease;
 import io.github.conclavehq.conclave.internal.session.Leases;
 import io.github.conclavehq.conclave.internal.session.Seats;
 import io.github.conclavehq.conclave.internal.util.Time;
+import io.github.conclavehq.conclave.internal.wire.Request;
 import java.time.Duration;
 import java.util.List;
 import java.util.function.BiFunction;
@@ -30,6 +31,7 @@ final class Wait implements AutoCloseable {
     private final String what;
     private final double timeoutMs;
     private final double deadline;
+    private List<String> reserved = List.of();
 
     /** A grant that is held, and its seat. */
     record Won(GrantState state, Seats.Seat seat) {}
@@ -67,15 +69,21 @@ final class Wait implements AutoCloseable {
         return Errors.of(Reason.WAIT_TIMEOUT, what + ": the wait timed out after " + (long) timeoutMs + " ms");
     }
 
+    /** Makes it use a shared session in which no other request has its subjects. */
+    Wait asParty() {
+        reserved = subjects;
+        return this;
+    }
+
     /** Sends a request for grants in the application's session, or else in a shared one. */
     Won acquire(@Nullable Session session, long ttlMs, boolean shared, Function<Lease, Acquisition.Plan<?>> plan) {
         return inSession(session, ttlMs, shared, (lease, seat) -> acquire(lease, seat, plan));
     }
 
     /** Sends a request that grants nothing, and returns its response. */
-    <O> O await(@Nullable Session session, Function<Lease, Acquisition.Plan<O>> plan) {
+    <O> O await(@Nullable Session session, Function<Lease, Request<O>> request) {
         return inSession(session, 0, false, (lease, seat) -> {
-            O response = new Acquisition<>(lease, seat, plan.apply(lease))
+            O response = new Acquisition<>(lease, seat, new Acquisition.Plan<>(request.apply(lease), blocks()))
                     .run(signal, Block::checkGrants)
                     .response();
             seat.close();
@@ -105,7 +113,7 @@ final class Wait implements AutoCloseable {
         while (true) {
             double openMs =
                     Math.min(leases.rpc.config.timeoutMs(), blocks() ? Math.max(leftMs(), MIN_OPEN_MS) : Time.FOREVER);
-            Leases.Reservation reservation = leases.share(settings, subjects, shared, signal, openMs);
+            Leases.Reservation reservation = leases.share(settings, reserved, signal, openMs);
             try {
                 startTimer();
                 return send.apply(reservation.lease(), reservation.seat());

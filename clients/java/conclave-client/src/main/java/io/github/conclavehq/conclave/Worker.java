@@ -103,13 +103,14 @@ public final class Worker extends Loop {
         Lease lease = session();
         double waitMs =
                 Math.min(Math.max(settings.claimMs() / 3.0, 5000), Math.min(settings.claimMs() / 2.0, MAX_WAIT_MS));
-        Seats.Seat seat = lease.seats.take(List.of("queue \"" + settings.queue() + "\""), false, stop);
+        Seats.Seat seat = lease.seats.take(List.of(), false, stop);
         Acquisition.Plan<Wire.ClaimJobsResponse> plan = new Acquisition.Plan<>(
                 request(lease, Math.min(slots.free(), Claim.MAX_JOBS_PER_CALL))
                         .waitField(Time.duration(waitMs))
                         .allowEmpty(true),
-                () -> new Wire.CancelClaimRequest().queue(settings.queue()).leaseId(lease.id),
+                true,
                 response -> keys(response.jobs),
+                response -> false, // the response to a retry omits lost claims
                 Claim::giveBack);
         Acquisition.Result<Wire.ClaimJobsResponse> result =
                 new Acquisition<>(lease, seat, plan).run(stop, Block::checkGrants);
@@ -251,11 +252,12 @@ public final class Worker extends Loop {
         }
         Acquisition.Plan<Wire.TxnResponse> plan = new Acquisition.Plan<>(
                 new Wire.TxnRequest().success(ops),
-                null,
+                false,
                 response -> keys(claimed.apply(response).jobs),
+                response -> false,
                 Claim::giveBack);
         try {
-            Seats.Seat seat = lease.seats.take(List.of("an ack"), true, rpc.closing);
+            Seats.Seat seat = lease.seats.take(List.of(), false, rpc.closing);
             Acquisition.Result<Wire.TxnResponse> result =
                     new Acquisition<>(lease, seat, plan).run(rpc.closing, Block::checkGrants);
             seat.close();

@@ -23,7 +23,7 @@ class LockTest extends ClientTestBase {
     private int unguarded;
 
     @Test
-    void threadsExcludeEachOtherWithFewSessions() throws Exception {
+    void threadsExcludeEachOtherInOneSession() throws Exception {
         List<Future<?>> threads = new ArrayList<>();
         Set<Long> sessions = ConcurrentHashMap.newKeySet();
         for (int i = 0; i < 24; i++) {
@@ -39,11 +39,11 @@ class LockTest extends ClientTestBase {
             thread.get();
         }
         assertEquals(240, unguarded);
-        assertTrue(sessions.size() <= 8, sessions.size() + " sessions");
+        assertEquals(1, sessions.size());
     }
 
     @Test
-    void localWaitersTimeOutAndLeaveTheLineUsable() throws Exception {
+    void waitersTimeOutAndLeaveTheLockUsable() throws Exception {
         Hold first = rival.mutex("m").acquire();
         List<Future<Long>> waiters = IntStream.range(0, 8)
                 .mapToObj(i -> pool.submit(() -> client.withLock("m", Hold::token)))

@@ -115,14 +115,14 @@ class SharingTest extends ClientTestBase {
     }
 
     @Test
-    void withoutUpgradesWaitsTakeTurnsOnFewConnections() throws Exception {
+    void withoutUpgradesEachWaitHasAConnection() throws Exception {
         relay.plain = true;
         Hold hold = rival.mutex("m").acquire();
         Iterator<WatchEvent> watch = relayed.watch(Span.key("k")).iterator();
         List<Future<Hold>> waits =
                 times(200, i -> pool.submit(() -> relayed.mutex("m").shared().acquire()));
         awaitWaiters("m", 200);
-        TestNode.until("few connections", () -> relay.connections() <= 140);
+        assertTrue(relay.connections() > 200, relay.connections() + " connections");
         relayed.mutex("free").run(free -> relayed.put("k", "v", free.guard()));
         assertEquals("k", watch.next().key());
         hold.close();

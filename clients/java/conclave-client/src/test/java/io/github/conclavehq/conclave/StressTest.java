@@ -5,7 +5,6 @@ import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
-import io.github.conclavehq.conclave.internal.session.Seats;
 import java.time.Duration;
 import java.time.Instant;
 import java.util.ArrayList;
@@ -30,7 +29,6 @@ import org.junit.jupiter.api.Timeout;
 @Timeout(value = 600, threadMode = Timeout.ThreadMode.SEPARATE_THREAD)
 class StressTest extends ClientTestBase {
     private static final int INTERRUPTS = 10_000;
-    private static final int SESSIONS = 24;
     private static final int THREADS = 1000;
     private static final Duration TTL = Duration.ofSeconds(60);
 
@@ -40,31 +38,11 @@ class StressTest extends ClientTestBase {
                 .collect(Collectors.toSet());
     }
 
-    /**
-     * Opens more shared sessions than the test needs, with one hold in each. A request opens another session if its
-     * name is in use in all earlier ones.
-     */
-    private List<Hold> anchorSessions() {
-        List<Hold> anchors = new ArrayList<>();
-        for (int i = 0; i < SESSIONS; i++) {
-            String name = "anchor" + i;
-            List<Seats.Seat> taken = anchors.stream()
-                    .map(anchor -> anchor.state.lease.seats.tryTake(List.of("lock \"" + name + "\""), false))
-                    .toList();
-            anchors.add(client.mutex(name).ttl(TTL).acquire());
-            taken.forEach(Seats.Seat::close);
-        }
-        assertEquals(
-                SESSIONS,
-                anchors.stream().map(anchor -> anchor.state.lease).distinct().count());
-        return anchors;
-    }
-
     /** Each cycle gets one interrupt, before, during or after any of its steps. */
     @Test
     void interruptsLeaveNoHoldAndNoWaiter() throws Exception {
-        // The end of a session would hide a leak, so each of these keeps one open.
-        List<Hold> anchors = anchorSessions();
+        // The end of a session would hide a leak, so this hold keeps it open.
+        Hold anchor = client.mutex("anchor").ttl(TTL).acquire();
         AtomicInteger left = new AtomicInteger(INTERRUPTS);
         AtomicInteger inside = new AtomicInteger();
         AtomicInteger ran = new AtomicInteger();
@@ -107,8 +85,8 @@ class StressTest extends ClientTestBase {
             thread.get();
         }
         TestNode.until("the lock to be free", () -> !describe("m").contains("leaseId"));
-        anchors.forEach(Hold::verify);
-        anchors.forEach(Hold::close);
+        anchor.verify();
+        anchor.close();
         TestNode.until("all sessions to be closed", () -> rival.call("LeaseService/ListLeases", "{}")
                 .equals("{}"));
         assertTrue(

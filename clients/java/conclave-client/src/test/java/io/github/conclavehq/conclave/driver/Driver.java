@@ -468,7 +468,12 @@ public final class Driver {
         return op.has("concurrency") ? worker.concurrency((int) op.number("concurrency")) : worker;
     }
 
-    private static @Nullable Object handle(Operation op, Job job) {
+    private @Nullable Object handle(Operation op, Job job) {
+        if (job.text().equals("spawns")) {
+            client.queue("next").enqueue("x");
+            client.txn().then(Op.enqueue("next", NewJob.of("x"))).commit();
+            return null;
+        }
         if (job.text().equals("fast")) {
             return null;
         }

@@ -7,12 +7,14 @@ import io.github.conclavehq.conclave.internal.error.Errors;
 import io.github.conclavehq.conclave.internal.error.Signal;
 import io.github.conclavehq.conclave.internal.transport.Endpoints;
 import io.github.conclavehq.conclave.internal.transport.Failure;
+import io.github.conclavehq.conclave.internal.transport.PlainWaits;
 import io.github.conclavehq.conclave.internal.util.Backoff;
 import io.github.conclavehq.conclave.internal.util.Threads;
 import io.github.conclavehq.conclave.internal.util.Time;
 import io.github.conclavehq.conclave.internal.wire.Method;
 import io.github.conclavehq.conclave.internal.wire.Request;
 import io.github.conclavehq.conclave.internal.wire.Traffic;
+import io.github.conclavehq.conclave.internal.wire.Wire;
 import java.util.Objects;
 import org.jspecify.annotations.Nullable;
 
@@ -27,8 +29,8 @@ public final class Call<O> implements AutoCloseable {
     /** An attempt that fails after this part of its time has timed out. A node gives up a little before the client. */
     private static final double TIMED_OUT = 0.8;
 
+    public final Request<O> request;
     private final Rpc rpc;
-    private final Request<O> request;
     private final Method method;
     private final Backoff backoff = new Backoff();
     private Signal signal;
@@ -45,7 +47,7 @@ public final class Call<O> implements AutoCloseable {
     /** Whether an attempt has lost time in the client's own queue. */
     private boolean queued;
 
-    private volatile double lastSent;
+    private volatile Time lastSent = Time.now();
 
     public Call(Rpc rpc, Request<O> request) {
         this.rpc = rpc;
@@ -53,7 +55,7 @@ public final class Call<O> implements AutoCloseable {
         method = request.method();
         signal = rpc.closing;
         timeoutMs = rpc.config.timeoutMs();
-        harmless = method.readOnly();
+        harmless = method.readOnly() || request instanceof Wire.CancelRequestRequest;
         ids = rpc.ids;
     }
 
@@ -97,6 +99,10 @@ public final class Call<O> implements AutoCloseable {
     /** Returns when the first attempt was sent, after any connection and login that it needed. */
     public Time firstSent() {
         return Objects.requireNonNull(firstSent);
+    }
+
+    public Time lastSent() {
+        return lastSent;
     }
 
     public O run() {
@@ -208,7 +214,7 @@ public final class Call<O> implements AutoCloseable {
      * late. The time for connecting excuses only a node that responded, or a slow handshake would hide a silent one.
      */
     private boolean hadTooLittleTime(Failure failure, double attemptBegan, double deadline) {
-        double leftMs = deadline - (failure.reportedTimeout ? lastSent : attemptBegan);
+        double leftMs = deadline - (failure.reportedTimeout ? Time.ms() - lastSent.ageMs() : attemptBegan);
         return blocks ? leftMs < waitMs + NODE_MARGIN_MS : queued;
     }
 
@@ -248,9 +254,9 @@ public final class Call<O> implements AutoCloseable {
     }
 
     private void sending() {
-        lastSent = Time.ms();
+        lastSent = Time.now();
         if (firstSent == null) {
-            firstSent = Time.now();
+            firstSent = lastSent;
         }
     }
 
@@ -281,5 +287,6 @@ public final class Call<O> implements AutoCloseable {
         if (request.requestId != null) {
             ids.end(request.requestId);
         }
+        PlainWaits.leave(request);
     }
 }

@@ -3,7 +3,6 @@ package io.github.conclavehq.conclave.internal.call;
 import io.github.conclavehq.conclave.Reason;
 import io.github.conclavehq.conclave.internal.error.Errors;
 import io.github.conclavehq.conclave.internal.error.Signal;
-import io.github.conclavehq.conclave.internal.transport.Bearer;
 import io.github.conclavehq.conclave.internal.transport.Endpoint;
 import io.github.conclavehq.conclave.internal.transport.Failure;
 import io.github.conclavehq.conclave.internal.util.Backoff;
@@ -52,35 +51,9 @@ public final class Credentials {
     /** The result of a login. Its text is empty if authentication is disabled. */
     private record Token(String text, double lifetimeMs) {}
 
-    /** One attempt with a token. */
+    /** One attempt with a token, which is empty if the client does not log in. */
     public interface Attempt<T> {
-        T send(Bearer bearer, double timeoutMs) throws Failure;
-    }
-
-    /** Remembers which token an attempt has used, so that a rejection discards no newer one. */
-    private final class TokenInUse implements Bearer {
-        private final Endpoint node;
-        private Token used;
-
-        TokenInUse(Endpoint node, Token used) {
-            this.node = node;
-            this.used = used;
-        }
-
-        @Override
-        public String token() {
-            return used.text();
-        }
-
-        @Override
-        public String refresh(Signal signal) {
-            try {
-                used = awaitLogin(node, signal, Time.FOREVER, null);
-            } catch (Failure failure) {
-                // The node rejects the old token, and the login before the next attempt reports the cause.
-            }
-            return token();
-        }
+        T send(String token, double timeoutMs) throws Failure;
     }
 
     Credentials(Rpc rpc, @Nullable Login login) {
@@ -96,23 +69,22 @@ public final class Credentials {
             Endpoint node, Signal signal, double timeoutMs, @Nullable Runnable rejected, Attempt<T> attempt)
             throws Failure {
         if (login == null) {
-            return attempt.send(Bearer.NONE, timeoutMs);
+            return attempt.send("", timeoutMs);
         }
         double deadline = Time.ms() + timeoutMs;
         for (Backoff rejections = new Backoff(); ; ) {
             Token current = token.get();
-            TokenInUse bearer = new TokenInUse(
-                    node, current != null ? current : awaitLogin(node, signal, deadline - Time.ms(), null));
+            Token used = current != null ? current : awaitLogin(node, signal, deadline - Time.ms(), null);
             double sent = Time.ms();
             try {
-                return attempt.send(bearer, Math.max(1, deadline - sent));
+                return attempt.send(used.text(), Math.max(1, deadline - sent));
             } catch (Failure failure) {
                 // Without a token, the node takes the user from the client certificate.
                 if (!Errors.is(failure.error, Reason.UNAUTHENTICATED)
-                        && !(bearer.token().isEmpty() && Errors.is(failure.error, Reason.PERMISSION_DENIED))) {
+                        && !(used.text().isEmpty() && Errors.is(failure.error, Reason.PERMISSION_DENIED))) {
                     throw failure;
                 }
-                token.compareAndSet(bearer.used, null);
+                token.compareAndSet(used, null); // keeps a newer one
                 if (Time.ms() - sent > 1000) {
                     rejections.reset(); // a wait has outlived its token
                 }

@@ -26,7 +26,6 @@ public final class Follower<O> implements AutoCloseable {
     private double openedAt;
     private int misconfigured;
     private boolean first;
-    private boolean resumed;
     private Runnable broken = () -> {};
 
     /**
@@ -59,9 +58,7 @@ public final class Follower<O> implements AutoCloseable {
             }
             first = stream == null;
             try {
-                O message = stream == null ? open() : stream.next(idleMs);
-                resumed = true;
-                return message;
+                return stream == null ? open() : stream.next(idleMs);
             } catch (Failure failure) {
                 close();
                 if (!signal.aborted()
@@ -83,11 +80,10 @@ public final class Follower<O> implements AutoCloseable {
         rpc.checkSandbox(stay.node());
         openedAt = Time.ms();
         request.traffic = Traffic.WAIT;
-        request.resumed = resumed;
         SharedStream<O> opened = new SharedStream<>(stay.node(), rpc.threads, request, signal, stay.left());
         stream = opened;
         double timeoutMs = idleMs == Time.FOREVER ? idleMs : Rpc.ATTEMPT_TIMEOUT_MS;
-        Credentials.Attempt<O> open = (bearer, leftMs) -> opened.open(bearer, timeoutMs);
+        Credentials.Attempt<O> open = (token, leftMs) -> opened.open(token, timeoutMs);
         return rpc.credentials.authorize(stay.node(), opened.signal, timeoutMs, () -> {}, open);
     }
 

@@ -87,11 +87,11 @@ public final class Rpc {
             Endpoint node, Request<O> request, Signal signal, double timeoutMs, Runnable rejected, Runnable sending)
             throws Failure {
         checkSandbox(node);
-        Credentials.Attempt<Endpoint.Reply<O>> send = (bearer, ms) -> {
+        Credentials.Attempt<Endpoint.Reply<O>> send = (token, ms) -> {
             if (request instanceof Wire.GrantLeaseRequest) {
-                node.renewals.pipeline(bearer.token()); // so that the first renewal needs no descriptor or handshake
+                node.renewals.pipeline(token); // so that the first renewal needs no descriptor or handshake
             }
-            return node.call(request, bearer, signal, ms, sending);
+            return node.call(request, token, signal, ms, sending);
         };
         Endpoint.Reply<O> reply = credentials.authorize(node, signal, timeoutMs, rejected, send);
         endpoints.follow(node, reply.leader());

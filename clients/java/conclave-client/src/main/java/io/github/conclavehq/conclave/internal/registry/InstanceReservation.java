@@ -78,13 +78,12 @@ public final class InstanceReservation {
 
     private void remove() {
         try {
-            deregister();
             if (pending != null) {
-                settle(pending);
-                deregister();
+                cancel(pending);
             }
+            deregister();
         } catch (ConclaveException e) {
-            lease.giveUp(seat.name + " could not be removed", e);
+            lease.giveUp("instance \"" + id + "\" of \"" + service + "\" could not be removed", e);
         } finally {
             free();
         }
@@ -102,13 +101,13 @@ public final class InstanceReservation {
         }
     }
 
-    /** Resends a registration until it has a result, because it could otherwise arrive after the removal. */
-    private void settle(Call<?> registration) {
+    /** Cancels a registration, which could otherwise arrive after the removal. */
+    private void cancel(Call<?> registration) {
         try {
-            registration.until(lease.validity).timeout(Time.FOREVER).send();
+            lease.cancel(registration.request);
         } catch (ConclaveException e) {
-            if (Errors.isOutage(e) || Errors.is(e, Reason.INTERNAL, Reason.UNIMPLEMENTED)) {
-                throw e; // these are the results of an attempt, and not of the request
+            if (!Errors.is(e, Reason.WRONG_STATE)) { // it has arrived
+                throw e;
             }
         }
     }

@@ -6,7 +6,6 @@ import io.github.conclavehq.conclave.Reason;
 import io.github.conclavehq.conclave.internal.call.Call;
 import io.github.conclavehq.conclave.internal.error.Errors;
 import io.github.conclavehq.conclave.internal.error.Signal;
-import io.github.conclavehq.conclave.internal.util.Backoff;
 import io.github.conclavehq.conclave.internal.util.Threads;
 import io.github.conclavehq.conclave.internal.util.Time;
 import io.github.conclavehq.conclave.internal.wire.Request;
@@ -14,7 +13,7 @@ import io.github.conclavehq.conclave.internal.wire.Wire;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.Function;
-import java.util.function.Supplier;
+import java.util.function.Predicate;
 import org.jspecify.annotations.Nullable;
 
 /** A request for grants. If it fails, it leaves neither a wait nor a grant behind, and frees its seat. */
@@ -22,22 +21,23 @@ public final class Acquisition<O> {
     /** How long a failed request waits for its cleanup, which then continues in the background. */
     private static final double UNDO_WAIT_MS = 1000;
 
-    private static final double CANCEL_INTERVAL_MS = 50;
-
     private final Lease lease;
     private final Seats.Seat seat;
     private final Plan<O> plan;
     private final Call<O> call;
 
-    /**
-     * What to send. {@code cancel} leaves the wait queue, and is null if the request does not wait. {@code release}
-     * gives a grant back.
-     */
+    /** What to send. {@code lost} reads that field of a response, and {@code release} gives a grant back. */
     public record Plan<O>(
             Request<O> request,
-            @Nullable Supplier<Request<?>> cancel,
+            boolean waits,
             Function<O, List<GrantKey>> keys,
-            Function<GrantKey, Request<?>> release) {}
+            Predicate<O> lost,
+            Function<GrantKey, Request<?>> release) {
+        /** Is for a request that grants nothing. */
+        public Plan(Request<O> request, boolean waits) {
+            this(request, waits, response -> List.of(), response -> false, key -> request);
+        }
+    }
 
     /** A response with its grants, of which some may already be lost. */
     public record Result<O>(O response, List<GrantState> grants, Time sent, Time received) {}
@@ -47,7 +47,7 @@ public final class Acquisition<O> {
         this.seat = seat;
         this.plan = plan;
         call = new Call<>(lease.rpc, plan.request());
-        if (plan.cancel() != null) {
+        if (plan.waits()) {
             call.blocking().timeout(Time.FOREVER);
         }
     }
@@ -59,7 +59,7 @@ public final class Acquisition<O> {
             lease.check();
             response = send(scope);
             Time received = Time.now();
-            List<GrantState> grants = admit(plan.keys().apply(response), scope, check);
+            List<GrantState> grants = admit(response, scope, check);
             call.close();
             seat.granted = true;
             return new Result<>(response, grants, call.firstSent(), received);
@@ -70,10 +70,10 @@ public final class Acquisition<O> {
             // The outcome of a request that is undone is not unknown.
             ConclaveException failure = signal.aborted() ? Errors.copy(signal.reason()) : Errors.behind(e);
             failure = lease.alive() ? failure : Errors.copy(lease.lifetime.reason());
-            O known = response;
             seat.leaving = true;
-            if (lease.valid() && (known != null || Errors.is(e, Reason.OUTCOME_UNKNOWN))) {
-                lease.rpc.threads.run(() -> undo(known));
+            boolean over = Errors.info(e) != null && Errors.is(e, Reason.WAIT_TIMEOUT, Reason.WAIT_CANCELED);
+            if (lease.valid() && (response != null || (call.inDoubt() && !over))) {
+                lease.rpc.threads.run(this::undo);
                 Threads.join(seat.freed, UNDO_WAIT_MS);
             } else {
                 call.close();
@@ -99,16 +99,17 @@ public final class Acquisition<O> {
      * Records the grants of a response, and confirms those that may be outdated: a resent request gets the first
      * response even after a break, and a renewal that passed a slow response has not checked its grants.
      */
-    private List<GrantState> admit(List<GrantKey> keys, Signal signal, Runnable check) {
+    private List<GrantState> admit(O response, Signal signal, Runnable check) {
+        List<GrantKey> keys = plan.keys().apply(response);
         if (keys.stream().anyMatch(key -> key.token() <= 0)) {
             throw Errors.of(Reason.INTERNAL, "the response has no valid fencing token");
         }
         List<GrantState> grants = keys.stream()
                 .map(key -> lease.grants.add(key, plan.release().apply(key)))
                 .toList();
-        boolean slow = call.firstSent().ageMs() > Deadline.slackMs(lease.settings.ttlMs());
+        boolean slow = call.lastSent().ageMs() > Deadline.slackMs(lease.settings.ttlMs());
         List<GrantState> doubtful = grants.stream()
-                .filter(grant -> call.inDoubt() || (slow && lease.keeper.mayFollow(grant.key.token())))
+                .filter(grant -> plan.lost().test(response) || (slow && lease.keeper.mayFollow(grant.key.token())))
                 .toList();
         try {
             lease.grants.confirm(doubtful, signal, Time.FOREVER);
@@ -124,94 +125,42 @@ public final class Acquisition<O> {
         return grants;
     }
 
-    /** Learns the outcome of an abandoned request, and releases what it has granted. */
-    private void undo(@Nullable O known) {
+    /** Ends the wait of an abandoned request, or gives up what it was granted. */
+    private void undo() {
         try (seat;
                 call) {
-            try {
-                plan.keys().apply(known != null ? known : withdraw()).forEach(this::giveBack);
-            } catch (ConclaveException e) {
-                lease.loseIfGone(e);
-                if (Errors.is(Errors.behind(e), Reason.PERMISSION_DENIED) && leftNothing()) {
-                    return;
-                }
-                // These are the results of an attempt, and not of the request.
-                if (e instanceof AuthException
-                        || Errors.isOutage(e)
-                        || Errors.is(e, Reason.INTERNAL, Reason.UNIMPLEMENTED)) {
-                    lease.giveUp("a request for " + seat.name + " could not be undone", e);
-                }
+            if (plan.request() instanceof Wire.TxnRequest) {
+                returnClaims();
+            } else {
+                lease.cancel(plan.request());
             }
+        } catch (ConclaveException e) {
+            lease.giveUp(plan.request().method().name() + " could not be undone", e);
         }
     }
 
-    /** Cancels a wait whose resend was denied, and reports whether the session has nothing from it. */
-    private boolean leftNothing() {
-        Supplier<Request<?>> cancel = plan.cancel();
-        if (cancel == null) {
-            return false;
-        }
+    /** The acks of a transaction cannot be undone, so this resends it to learn which jobs it has claimed. */
+    private void returnClaims() {
+        List<GrantKey> claims = List.of();
         try {
+            claims = plan.keys()
+                    .apply(call.until(lease.validity).timeout(Time.FOREVER).send());
+        } catch (ConclaveException e) {
+            lease.loseIfGone(e);
+            if (e instanceof AuthException
+                    || Errors.isOutage(e)
+                    || Errors.is(e, Reason.INTERNAL, Reason.UNIMPLEMENTED)) {
+                throw e; // these are the results of an attempt, and not of the request
+            }
+        }
+        for (GrantKey claim : claims) {
             try {
-                lease.call(cancel.get(), Time.FOREVER);
+                lease.call(plan.release().apply(claim), Time.FOREVER);
             } catch (ConclaveException e) {
-                if (!Errors.is(e, Reason.TICKET_NOT_FOUND)) {
+                if (!Errors.isGone(e)) {
                     throw e;
                 }
             }
-            // CancelLocks releases any grant of its request. The others miss one that needed no wait.
-            return plan.request() instanceof Wire.AcquireLocksRequest || !lease.grants.mayHaveUnknown(this::mayGrant);
-        } catch (ConclaveException e) {
-            return false;
         }
-    }
-
-    private boolean mayGrant(String name) {
-        if (plan.request() instanceof Wire.AcquireMutexRequest lock) {
-            return lock.name.equals(name);
-        }
-        if (plan.request() instanceof Wire.CampaignRequest campaign) {
-            return campaign.name.equals(name);
-        }
-        return !(plan.request() instanceof Wire.EnterBarrierRequest entry) || entry.name.equals(name);
-    }
-
-    private void giveBack(GrantKey key) {
-        try {
-            lease.call(plan.release().apply(key), Time.FOREVER);
-        } catch (ConclaveException e) {
-            if (!Errors.isGone(e)) {
-                lease.giveUp(key + " could not be released", e);
-            }
-        }
-    }
-
-    /** Resends the request, and cancels it until it returns, because it may still be in transit. */
-    private O withdraw() {
-        Supplier<Request<?>> cancel = plan.cancel();
-        try (Signal pending = new Signal(lease.validity)) {
-            CompletableFuture<?> canceled = cancel == null
-                    ? CompletableFuture.completedFuture(0)
-                    : lease.rpc.threads.supply(() -> cancelUntil(pending, cancel));
-            try {
-                return call.until(lease.validity).timeout(Time.FOREVER).send();
-            } finally {
-                pending.abort(Errors.RELEASED);
-                Threads.join(canceled, Time.FOREVER); // a late cancellation would remove the next request
-            }
-        }
-    }
-
-    private @Nullable Void cancelUntil(Signal done, Supplier<Request<?>> cancel) {
-        for (Backoff backoff = new Backoff(); !done.aborted(); ) {
-            try {
-                lease.call(cancel.get(), Time.FOREVER);
-                done.pause(CANCEL_INTERVAL_MS);
-            } catch (ConclaveException e) {
-                lease.rpc.log.debug("canceling the wait for " + seat.name + " failed, retrying: " + e.getMessage());
-                done.pause(backoff.next(0));
-            }
-        }
-        return null;
     }
 }

@@ -16,7 +16,6 @@ import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.atomic.AtomicBoolean;
-import java.util.function.Predicate;
 import org.jspecify.annotations.Nullable;
 
 /** The open grants of a session, and their confirmation. */
@@ -101,17 +100,6 @@ public final class Grants {
         } catch (ConclaveException e) {
             return false;
         }
-    }
-
-    /** Reports whether the server may have a grant with such a name that is not open here. */
-    boolean mayHaveUnknown(Predicate<String> names) {
-        Wire.GetLeaseResponse listed =
-                lease.call(new Wire.GetLeaseRequest().leaseId(lease.id).grants(true), Time.FOREVER);
-        boolean complete = listed.checked != null && (listed.nextGrants == null || listed.nextGrants.length == 0);
-        return !complete
-                || listed.grants.stream()
-                        .map(grant -> new GrantKey(grant.kind, grant.name, grant.token, grant.slot, grant.jobId))
-                        .anyMatch(key -> names.test(key.name()) && find(key) == null);
     }
 
     /** Ends the grants that a check has not found. */

@@ -16,7 +16,6 @@ import java.util.List;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
-import java.util.concurrent.atomic.AtomicLong;
 import java.util.concurrent.atomic.AtomicReference;
 import org.jspecify.annotations.Nullable;
 
@@ -61,8 +60,6 @@ public final class Lease {
     public final Signal validity = new Signal();
     /** Completes after a close, when the lease has been revoked or is left to expire. */
     final CompletableFuture<@Nullable Void> disposed = new CompletableFuture<>();
-    /** Numbers the requests for shared holds. */
-    public final AtomicLong asks = new AtomicLong();
     /** Set if a worker needs the session to return its jobs while the client closes. */
     public volatile boolean ofWorker;
 
@@ -203,6 +200,11 @@ public final class Lease {
             loseIfGone(e);
             throw valid() || !lifetime.aborted() ? e : Errors.copy(lifetime.reason());
         }
+    }
+
+    /** Cancels a request whose ID is still open (promise R12). It retries for as long as the lease is valid. */
+    public void cancel(Request<?> request) {
+        call(new Wire.CancelRequestRequest().request(request.requestId), Time.FOREVER);
     }
 
     private void expire() {

@@ -38,7 +38,7 @@ public final class Leases {
 
     private final Set<Lease> open = ConcurrentHashMap.newKeySet();
     private final List<Lease> shared = new CopyOnWriteArrayList<>();
-    /** Only one caller at a time opens a shared session, which may have capacity for the others. */
+    /** Only one caller at a time opens a shared session, which the others then use. */
     private final Map<Lease.Settings, CompletableFuture<@Nullable Void>> opening = new ConcurrentHashMap<>();
 
     private final AtomicBoolean sweeping = new AtomicBoolean();
@@ -139,13 +139,12 @@ public final class Leases {
         return null;
     }
 
-    /** Takes a seat in the first shared session in which the name is unused and whose renewals are on time. */
-    public Reservation share(
-            Lease.Settings settings, List<String> names, boolean sharedHold, Signal signal, double timeoutMs) {
+    /** Takes a seat in the first shared session in which the names are unused and whose renewals are on time. */
+    public Reservation share(Lease.Settings settings, List<String> names, Signal signal, double timeoutMs) {
         double deadline = Time.ms() + timeoutMs;
         while (true) {
             signal.check();
-            Reservation reservation = find(settings, names, sharedHold);
+            Reservation reservation = find(settings, names);
             if (reservation != null) {
                 return reservation;
             }
@@ -153,10 +152,10 @@ public final class Leases {
             CompletableFuture<@Nullable Void> other = opening.putIfAbsent(settings, turn);
             if (other == null) {
                 try {
-                    reservation = find(settings, names, sharedHold);
+                    reservation = find(settings, names);
                     return reservation != null
                             ? reservation
-                            : openShared(settings, names, sharedHold, signal, deadline - Time.ms());
+                            : openShared(settings, names, signal, deadline - Time.ms());
                 } finally {
                     opening.remove(settings);
                     turn.complete(null);
@@ -169,10 +168,10 @@ public final class Leases {
         }
     }
 
-    private @Nullable Reservation find(Lease.Settings settings, List<String> names, boolean sharedHold) {
+    private @Nullable Reservation find(Lease.Settings settings, List<String> names) {
         for (Lease lease : shared) {
             if (lease.settings.equals(settings) && lease.alive() && lease.deadline.leftMs() > settings.ttlMs() / 2.0) {
-                Seats.Seat seat = lease.seats.tryTake(names, sharedHold);
+                Seats.Seat seat = lease.seats.tryTake(names);
                 if (seat != null) {
                     return new Reservation(lease, seat, true);
                 }
@@ -181,10 +180,9 @@ public final class Leases {
         return null;
     }
 
-    private Reservation openShared(
-            Lease.Settings settings, List<String> names, boolean sharedHold, Signal signal, double timeoutMs) {
+    private Reservation openShared(Lease.Settings settings, List<String> names, Signal signal, double timeoutMs) {
         Lease lease = open(settings, signal, timeoutMs);
-        Seats.Seat seat = Objects.requireNonNull(lease.seats.tryTake(names, sharedHold));
+        Seats.Seat seat = Objects.requireNonNull(lease.seats.tryTake(names));
         shared.add(lease);
         sweepLater();
         return new Reservation(lease, seat, false);

@@ -191,7 +191,7 @@ final class Presence {
     private void attempt(PresenceSlot slot, ServerStream<Wire.WatchLeaseResponse> stream, boolean avoids) {
         try (stream) {
             Credentials.Attempt<Wire.WatchLeaseResponse> open =
-                    (bearer, ms) -> stream.open(bearer::token, () -> mayAttempt(slot));
+                    (token, ms) -> stream.open(token, () -> mayAttempt(slot));
             var first = rpc.credentials.authorize(stream.node, stream.signal, Time.FOREVER, null, open);
             stream.signal.abortAfter(rpc.threads, Time.FOREVER, Errors::timedOut);
             stream.node.silentAt = -Time.FOREVER;

@@ -7,25 +7,26 @@ import io.github.conclavehq.conclave.internal.util.Threads;
 import io.github.conclavehq.conclave.internal.util.Time;
 import java.util.ArrayList;
 import java.util.HashMap;
+import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
+import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import org.jspecify.annotations.Nullable;
 
 /**
- * The names that a session uses. A name stays in use until its release or cancellation is confirmed, because a new
- * request would find the old grant, and a late cancellation would remove it.
+ * The requests, grants and instances that keep a session in use, until their release or cancellation is confirmed. Some
+ * need a name for themselves: an instance, a party of a barrier, and any request in a session of the application.
  */
 public final class Seats {
+    private final Set<Seat> open = new HashSet<>();
     private final Map<String, List<Seat>> taken = new HashMap<>();
-    private int count;
     private double idleSince = Time.ms();
     private boolean retired;
 
     /** One request and its grant. Only requests for shared holds can have the same name. */
     public final class Seat implements AutoCloseable {
         public final CompletableFuture<@Nullable Void> freed = new CompletableFuture<>();
-        public final String name;
         private final List<String> names;
         private final boolean shared;
         volatile boolean granted;
@@ -34,7 +35,6 @@ public final class Seats {
 
         private Seat(List<String> names, boolean shared) {
             this.names = names;
-            name = String.join(" and ", names);
             this.shared = shared;
         }
 
@@ -45,9 +45,9 @@ public final class Seats {
         }
     }
 
-    /** Takes a seat in a session that many callers share, unless the name is in use or the session is full. */
-    public synchronized @Nullable Seat tryTake(List<String> names, boolean shared) {
-        return retired || count >= Grants.MAX_CHECKED || conflict(names, shared) != null ? null : add(names, shared);
+    /** Takes a seat in a session that many callers share, unless one of the names is in use. */
+    synchronized @Nullable Seat tryTake(List<String> names) {
+        return retired || conflict(names, false) != null ? null : add(names, false);
     }
 
     /** Takes a seat, after any cleanup of an earlier request. */
@@ -62,7 +62,8 @@ public final class Seats {
                 }
             }
             if (!other.leaving) {
-                String message = "this session already uses " + other.name + "; give each thread its own, or none";
+                String message = "this session already uses " + String.join(" and ", other.names)
+                        + "; give each thread its own, or none";
                 throw Errors.of(other.granted ? Reason.ALREADY_HELD : Reason.ALREADY_WAITING, message);
             }
             signal.await(other.freed, Time.FOREVER);
@@ -83,20 +84,15 @@ public final class Seats {
         Seat seat = new Seat(names, shared);
         names.forEach(name ->
                 taken.computeIfAbsent(name, absent -> new ArrayList<>(1)).add(seat));
-        count += names.size();
+        open.add(seat);
         return seat;
     }
 
     private synchronized void free(Seat seat) {
-        for (String name : seat.names) {
-            List<Seat> seats = taken.get(name);
-            if (seats != null && seats.remove(seat)) {
-                count--;
-                idleSince = Time.ms();
-                if (seats.isEmpty()) {
-                    taken.remove(name);
-                }
-            }
+        if (open.remove(seat)) {
+            idleSince = Time.ms();
+            seat.names.forEach(name -> taken.computeIfPresent(
+                    name, (same, seats) -> seats.remove(seat) && seats.isEmpty() ? null : seats));
         }
     }
 
@@ -107,16 +103,13 @@ public final class Seats {
 
     /** Retires the session if it has had no seats for a time, and reports that. */
     synchronized boolean retireIfIdle(double ms) {
-        boolean idle = count == 0 && Time.ms() - idleSince >= ms;
+        boolean idle = open.isEmpty() && Time.ms() - idleSince >= ms;
         retired |= idle;
         return idle;
     }
 
     /** Completes when the seats that are taken now are free. */
     public synchronized CompletableFuture<Void> freed() {
-        return Threads.all(taken.values().stream()
-                .flatMap(List::stream)
-                .map(seat -> seat.freed)
-                .toList());
+        return Threads.all(open.stream().map(seat -> seat.freed).toList());
     }
 }

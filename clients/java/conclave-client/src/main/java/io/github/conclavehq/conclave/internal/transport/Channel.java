@@ -20,7 +20,7 @@ public final class Channel {
     private static final double MAX_IDLE_MS = 30_000;
 
     /** Bounds the plain requests that do not wait. */
-    final Gate gate;
+    final Gate gate = new Gate(MAX_CONNECTIONS);
 
     private final Endpoint node;
     private final Threads threads;
@@ -34,7 +34,6 @@ public final class Channel {
     Channel(Endpoint node, Threads threads) {
         this.node = node;
         this.threads = threads;
-        gate = new Gate(threads, MAX_CONNECTIONS, Time.FOREVER, Endpoint.SLOW_CONNECT_MS);
     }
 
     /** Sends a request, and returns its pipeline. It returns null if the request needs plain HTTP. */

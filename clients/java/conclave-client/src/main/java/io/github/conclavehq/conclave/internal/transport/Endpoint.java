@@ -32,12 +32,6 @@ import org.jspecify.annotations.Nullable;
 
 /** One node of the cluster, with its connections. */
 public final class Endpoint {
-    /** How many waits and streams have a connection if there is no pipeline, and for how long if others need one. */
-    private static final int MAX_PLAIN_WAITS = 128;
-
-    private static final double TURN_MS = 1000;
-    /** How long a request that is connecting can hold back others. */
-    static final double SLOW_CONNECT_MS = 2000;
     /** How long a new connection waits for a name lookup if it has earlier addresses. */
     private static final double LOOKUP_WAIT_MS = 50;
     /** How long a connection to one address may take if the name has another. */
@@ -48,7 +42,6 @@ public final class Endpoint {
     public final String url;
     final Channel calls;
     public final Channel renewals;
-    final Gate waits;
     /** When a call has left it for the next node. */
     volatile double failedAt = -Time.FOREVER;
     /** When a request for a presence stream has timed out, unless a later one had a response. */
@@ -75,17 +68,16 @@ public final class Endpoint {
         this.threads = threads;
         calls = new Channel(this, threads);
         renewals = new Channel(this, threads);
-        waits = new Gate(threads, MAX_PLAIN_WAITS, TURN_MS, SLOW_CONNECT_MS);
     }
 
     /** Makes one attempt of a unary call. It runs {@code sending} just before the request is sent. */
-    public <O> Reply<O> call(Request<O> request, Bearer bearer, Signal signal, double timeoutMs, Runnable sending)
+    public <O> Reply<O> call(Request<O> request, String token, Signal signal, double timeoutMs, Runnable sending)
             throws Failure {
         Exchange exchange = new Exchange(request, Json.encode(request), Time.ms() + timeoutMs, sending);
         if (signal.aborted() || Thread.currentThread().isInterrupted()) {
             throw Failure.ofNetwork(url, new IOException("the call was canceled"), false, signal);
         }
-        Pipeline pipeline = channel(request).send(bearer.token(), exchange);
+        Pipeline pipeline = channel(request).send(token, exchange);
         if (pipeline != null) {
             try {
                 Frames.Reply reply = pipeline.receive(exchange, signal, exchange.deadline);
@@ -101,13 +93,13 @@ public final class Endpoint {
                 }
             }
         }
-        return post(request, exchange.body, bearer, signal, exchange.deadline, sending);
+        return post(request, exchange.body, token, signal, exchange.deadline, sending);
     }
 
     /** Sends a login. It needs no pipeline, which would have to be replaced by one with the token. */
     public Wire.LoginResponse logIn(Wire.LoginRequest request, Signal signal, double timeoutMs) throws Failure {
         request.traffic = Traffic.RENEWAL;
-        return post(request, Json.encode(request), Bearer.NONE, signal, Time.ms() + timeoutMs, () -> {})
+        return post(request, Json.encode(request), "", signal, Time.ms() + timeoutMs, () -> {})
                 .message();
     }
 
@@ -117,8 +109,10 @@ public final class Endpoint {
 
     /** Makes an attempt over plain HTTP. */
     private <O> Reply<O> post(
-            Request<O> request, byte[] body, Bearer bearer, Signal signal, double deadline, Runnable sending)
+            Request<O> request, byte[] body, String token, Signal signal, double callDeadline, Runnable sending)
             throws Failure {
+        boolean waits = request.traffic == Traffic.WAIT;
+        double deadline = waits ? Math.min(callDeadline, Time.ms() + PlainWaits.RESEND_MS) : callDeadline;
         Channel channel = channel(request);
         Connection connection = null;
         boolean reusable = false;
@@ -128,15 +122,13 @@ public final class Endpoint {
         Signal attempt = new Signal(signal);
         try (attempt) {
             attempt.abortAfter(threads, deadline - Time.ms(), Errors::timedOut);
-            // In a long queue, each request would otherwise connect just before its timeout, and waste the handshake.
-            Gate gate = request.traffic == Traffic.WAIT ? waits : channel.gate;
-            Gate.Permit permit = gate.enter(request, attempt, (deadline - began) * 3 / 4);
+            if (waits) {
+                PlainWaits.enter(request);
+            } else { // in a long queue, each request would otherwise connect just before its timeout
+                channel.gate.enter(attempt, (deadline - began) * 3 / 4);
+            }
             queued = Time.ms() - began > (deadline - began) / 4;
             connection = reuse(channel, attempt);
-            permit.connected();
-            // A wait whose token has expired in the queue would be rejected, and lose its turn. Other requests must
-            // not wait for a login here, because it may need their permit.
-            String token = request.traffic == Traffic.WAIT ? bearer.refresh(attempt) : bearer.token();
             BasicClassicHttpRequest head = head("POST", request.method().path(), token);
             head.addHeader("Content-Type", "application/json");
             if (deadline - Time.ms() < Integer.MAX_VALUE) {
@@ -153,7 +145,8 @@ public final class Endpoint {
             if (response.getCode() != 200) {
                 Failure failure = Failure.ofResponse(url, response.getCode(), received);
                 failure.queued = queued;
-                throw failure;
+                boolean resend = deadline < callDeadline && failure.reportedTimeout;
+                throw resend ? Failure.resumable("the wait continues", true) : failure;
             }
             return new Reply<>(Json.decode(request, received), header(response, "Conclave-Leader"));
         } catch (IOException e) {

@@ -11,12 +11,16 @@ import io.github.conclavehq.conclave.internal.wire.Wire;
 import java.io.IOException;
 import java.time.DateTimeException;
 import java.util.Map;
+import java.util.regex.Pattern;
 import javax.net.ssl.SSLException;
 import javax.net.ssl.SSLHandshakeException;
 import org.jspecify.annotations.Nullable;
 
 /** The failure of one attempt, with what the retry rules need to know about it. */
 public final class Failure extends Exception {
+    /** How a node of 0.7.0 rejects the requests of this client. */
+    private static final Pattern NEWER_FIELD = Pattern.compile("unknown field \"(separate|continuing)\"");
+
     public final ConclaveException error;
     /** The request may have taken effect. */
     public boolean unknown;
@@ -91,8 +95,6 @@ public final class Failure extends Exception {
         Failure failure = new Failure(Errors.of(Reason.UNAVAILABLE, message, cause));
         failure.unknown = sent && !tls;
         failure.misconfigured = tls;
-        failure.routine = Gate.ended(signal);
-        failure.failOver = !failure.routine;
         return failure;
     }
 
@@ -132,11 +134,15 @@ public final class Failure extends Exception {
 
     private static Failure ofServer(Wire.ErrorInfo info, String code, String text) {
         Reason reason = Reason.valueOf(info.reason.name());
+        if (reason == Reason.INVALID_ARGUMENT && NEWER_FIELD.matcher(text).find()) {
+            return new Failure(Errors.of(Reason.NOT_UPGRADED, "upgrade all nodes to 0.8.0, and finalize the upgrade"));
+        }
         String advice = reason == Reason.UNAUTHENTICATED
                 ? "; check the user and password (CONCLAVE_USER, CONCLAVE_PASSWORD), the ID token or the certificate"
                 : "";
         Failure failure = new Failure(Errors.of(reason, text.replace("; set a wait", "; set a timeout") + advice));
         Errors.setInfo(failure.error, info);
+        failure.reportedTimeout = reason == Reason.OUTCOME_UNKNOWN && code.equals("deadline_exceeded");
         // At its connection limit, only this node is overloaded.
         failure.failOver |= reason == Reason.OVERLOADED && code.equals("unavailable");
         return failure;

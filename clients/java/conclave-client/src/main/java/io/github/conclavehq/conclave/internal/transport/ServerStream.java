@@ -8,7 +8,6 @@ import java.io.IOException;
 import java.io.InputStream;
 import java.nio.ByteBuffer;
 import java.util.function.BooleanSupplier;
-import java.util.function.Supplier;
 import org.apache.hc.core5.http.ClassicHttpResponse;
 import org.apache.hc.core5.http.message.BasicClassicHttpRequest;
 import org.jspecify.annotations.Nullable;
@@ -35,8 +34,8 @@ public final class ServerStream<O> implements AutoCloseable {
         return connection != null;
     }
 
-    /** Connects, gets the token, and returns the first message. It sends nothing unless the request is still wanted. */
-    public O open(Supplier<String> token, BooleanSupplier wanted) throws Failure {
+    /** Connects, and returns the first message. It sends nothing unless the request is still wanted. */
+    public O open(String token, BooleanSupplier wanted) throws Failure {
         byte[] json = Json.encode(request);
         byte[] body = ByteBuffer.allocate(Connection.PREFIX_BYTES + json.length)
                 .put((byte) 0)
@@ -49,7 +48,7 @@ public final class ServerStream<O> implements AutoCloseable {
                 connection = null;
             }
             Connection opened = node.connect(signal, false);
-            BasicClassicHttpRequest head = node.head("POST", request.method().path(), token.get());
+            BasicClassicHttpRequest head = node.head("POST", request.method().path(), token);
             head.addHeader("Content-Type", "application/connect+json");
             head.addHeader("Connection", "close"); // or a proxy may delay the close of a stream that it has cut
             if (!wanted.getAsBoolean()) {

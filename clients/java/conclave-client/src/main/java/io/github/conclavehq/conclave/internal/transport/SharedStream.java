@@ -8,7 +8,6 @@ import io.github.conclavehq.conclave.internal.wire.Json;
 import io.github.conclavehq.conclave.internal.wire.Request;
 import java.io.IOException;
 import java.util.Objects;
-import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 
 /** One request for a stream, in a node's pipeline or else over plain HTTP. It ends when its signal aborts. */
@@ -35,13 +34,13 @@ public final class SharedStream<O> implements AutoCloseable {
     }
 
     /** Sends the request, and returns the first message. It can be called again if the token was rejected. */
-    public O open(Bearer bearer, double timeoutMs) throws Failure {
+    public O open(String token, double timeoutMs) throws Failure {
         if (plain != null) {
             plain.close();
             plain = null;
         }
         Exchange exchange = new Exchange(request, Json.encode(request), Time.FOREVER, () -> {});
-        Pipeline pipeline = node.calls.send(bearer.token(), exchange);
+        Pipeline pipeline = node.calls.send(token, exchange);
         if (pipeline != null) {
             piped = new Piped(pipeline, exchange);
             signal.listen(reason -> pipeline.cancel(exchange));
@@ -53,14 +52,11 @@ public final class SharedStream<O> implements AutoCloseable {
                 }
             }
         }
+        PlainWaits.enter(request);
+        signal.listen(reason -> PlainWaits.leave(request));
         ServerStream<O> own = new ServerStream<>(node, request, signal);
         plain = own;
-        Gate.Permit permit = node.waits.enter(request, own.signal, Time.FOREVER);
         own.signal.abortAfter(threads, timeoutMs, Errors::timedOut);
-        Supplier<String> token = () -> {
-            permit.connected();
-            return bearer.refresh(own.signal);
-        };
         O first = own.open(token, () -> true);
         own.signal.abortAfter(threads, Time.FOREVER, Errors::timedOut);
         return first;

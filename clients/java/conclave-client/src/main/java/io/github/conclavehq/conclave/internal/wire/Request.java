@@ -2,6 +2,7 @@ package io.github.conclavehq.conclave.internal.wire;
 
 import com.fasterxml.jackson.core.JsonParser;
 import java.io.IOException;
+import java.util.concurrent.atomic.AtomicBoolean;
 import org.jspecify.annotations.Nullable;
 
 /** The request of a call whose response has the type O. */
@@ -9,8 +10,8 @@ public abstract class Request<O> extends Message {
     public String namespace = "";
     public Wire.@Nullable RequestId requestId;
     public Traffic traffic = Traffic.CALL;
-    /** Whether it continues an earlier wait. A Gate prefers new requests. */
-    public volatile boolean resumed;
+    /** Whether it counts among the waits that have a connection of their own. */
+    public final AtomicBoolean waitsPlainly = new AtomicBoolean();
 
     public abstract Method method();
 

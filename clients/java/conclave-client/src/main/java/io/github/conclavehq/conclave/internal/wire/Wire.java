@@ -32,6 +32,7 @@ public final class Wire {
       case "QueueAdminService/CancelJobs" -> new Method("QueueAdminService/CancelJobs", true, true, false);
       case "MutexService/CancelLocks" -> new Method("MutexService/CancelLocks", true, true, false);
       case "RateWaitService/CancelRate" -> new Method("RateWaitService/CancelRate", true, true, false);
+      case "LeaseService/CancelRequest" -> new Method("LeaseService/CancelRequest", true, false, false);
       case "MutexService/ChangeLock" -> new Method("MutexService/ChangeLock", true, true, false);
       case "AuthService/ChangePassword" -> new Method("AuthService/ChangePassword", false, false, false);
       case "QueueService/ClaimJobs" -> new Method("QueueService/ClaimJobs", true, true, false);
@@ -237,6 +238,8 @@ public final class Wire {
     public AcquireLocksRequest card(Card v) { card = v; return this; }
     public List<HoldRef> keeps = List.of();
     public AcquireLocksRequest keeps(List<HoldRef> v) { keeps = v; return this; }
+    public boolean separate = false;
+    public AcquireLocksRequest separate(boolean v) { separate = v; return this; }
     void writeFields(JsonGenerator g) throws IOException {
       if (!namespace.isEmpty()) { g.writeFieldName("namespace"); g.writeString(namespace); }
       if (requestId != null) { g.writeFieldName("requestId"); requestId.write(g); }
@@ -248,6 +251,7 @@ public final class Wire {
       if (lockDelay != null) { g.writeFieldName("lockDelay"); Json.writeDuration(g, lockDelay); }
       if (card != null) { g.writeFieldName("card"); card.write(g); }
       if (!keeps.isEmpty()) { g.writeFieldName("keeps"); g.writeStartArray(); for (var v : keeps) v.write(g); g.writeEndArray(); }
+      if (separate != false) { g.writeFieldName("separate"); g.writeBoolean(separate); }
     }
     public static AcquireLocksRequest read(JsonParser p) throws IOException {
       var m = new AcquireLocksRequest();
@@ -263,6 +267,7 @@ public final class Wire {
           case "lockDelay" -> m.lockDelay = Json.readDuration(p);
           case "card" -> m.card = Card.read(p);
           case "keeps" -> { m.keeps = new ArrayList<>(); for (Json.beginArray(p); Json.nextItem(p); ) m.keeps.add(HoldRef.read(p)); }
+          case "separate" -> m.separate = p.getBooleanValue();
           default -> p.skipChildren();
         }
       }
@@ -276,10 +281,13 @@ public final class Wire {
     public AcquireLocksResponse slots(List<Integer> v) { slots = v; return this; }
     public long ticket = 0;
     public AcquireLocksResponse ticket(long v) { ticket = v; return this; }
+    public boolean lost = false;
+    public AcquireLocksResponse lost(boolean v) { lost = v; return this; }
     void writeFields(JsonGenerator g) throws IOException {
       if (token != 0) { g.writeFieldName("token"); Json.writeLong(g, token); }
       if (!slots.isEmpty()) { g.writeFieldName("slots"); g.writeStartArray(); for (var v : slots) g.writeNumber(v); g.writeEndArray(); }
       if (ticket != 0) { g.writeFieldName("ticket"); Json.writeLong(g, ticket); }
+      if (lost != false) { g.writeFieldName("lost"); g.writeBoolean(lost); }
     }
     public static AcquireLocksResponse read(JsonParser p) throws IOException {
       var m = new AcquireLocksResponse();
@@ -288,6 +296,7 @@ public final class Wire {
           case "token" -> m.token = Json.readLong(p);
           case "slots" -> { m.slots = new ArrayList<>(); for (Json.beginArray(p); Json.nextItem(p); ) m.slots.add((int) Json.readLong(p)); }
           case "ticket" -> m.ticket = Json.readLong(p);
+          case "lost" -> m.lost = p.getBooleanValue();
           default -> p.skipChildren();
         }
       }
@@ -314,6 +323,8 @@ public final class Wire {
     public AcquireMutexRequest card(Card v) { card = v; return this; }
     public List<HoldRef> keeps = List.of();
     public AcquireMutexRequest keeps(List<HoldRef> v) { keeps = v; return this; }
+    public boolean separate = false;
+    public AcquireMutexRequest separate(boolean v) { separate = v; return this; }
     void writeFields(JsonGenerator g) throws IOException {
       if (!namespace.isEmpty()) { g.writeFieldName("namespace"); g.writeString(namespace); }
       if (requestId != null) { g.writeFieldName("requestId"); requestId.write(g); }
@@ -325,6 +336,7 @@ public final class Wire {
       if (lockDelay != null) { g.writeFieldName("lockDelay"); Json.writeDuration(g, lockDelay); }
       if (card != null) { g.writeFieldName("card"); card.write(g); }
       if (!keeps.isEmpty()) { g.writeFieldName("keeps"); g.writeStartArray(); for (var v : keeps) v.write(g); g.writeEndArray(); }
+      if (separate != false) { g.writeFieldName("separate"); g.writeBoolean(separate); }
     }
     public static AcquireMutexRequest read(JsonParser p) throws IOException {
       var m = new AcquireMutexRequest();
@@ -340,6 +352,7 @@ public final class Wire {
           case "lockDelay" -> m.lockDelay = Json.readDuration(p);
           case "card" -> m.card = Card.read(p);
           case "keeps" -> { m.keeps = new ArrayList<>(); for (Json.beginArray(p); Json.nextItem(p); ) m.keeps.add(HoldRef.read(p)); }
+          case "separate" -> m.separate = p.getBooleanValue();
           default -> p.skipChildren();
         }
       }
@@ -353,10 +366,13 @@ public final class Wire {
     public AcquireMutexResponse count(long v) { count = v; return this; }
     public long ticket = 0;
     public AcquireMutexResponse ticket(long v) { ticket = v; return this; }
+    public boolean lost = false;
+    public AcquireMutexResponse lost(boolean v) { lost = v; return this; }
     void writeFields(JsonGenerator g) throws IOException {
       if (token != 0) { g.writeFieldName("token"); Json.writeLong(g, token); }
       if (count != 0) { g.writeFieldName("count"); Json.writeLong(g, count); }
       if (ticket != 0) { g.writeFieldName("ticket"); Json.writeLong(g, ticket); }
+      if (lost != false) { g.writeFieldName("lost"); g.writeBoolean(lost); }
     }
     public static AcquireMutexResponse read(JsonParser p) throws IOException {
       var m = new AcquireMutexResponse();
@@ -365,6 +381,7 @@ public final class Wire {
           case "token" -> m.token = Json.readLong(p);
           case "count" -> m.count = Json.readLong(p);
           case "ticket" -> m.ticket = Json.readLong(p);
+          case "lost" -> m.lost = p.getBooleanValue();
           default -> p.skipChildren();
         }
       }
@@ -473,6 +490,8 @@ public final class Wire {
     public AwaitCounterRequest waitForever(boolean v) { waitForever = v; return this; }
     public Card card = null;
     public AwaitCounterRequest card(Card v) { card = v; return this; }
+    public boolean separate = false;
+    public AwaitCounterRequest separate(boolean v) { separate = v; return this; }
     void writeFields(JsonGenerator g) throws IOException {
       if (!namespace.isEmpty()) { g.writeFieldName("namespace"); g.writeString(namespace); }
       if (requestId != null) { g.writeFieldName("requestId"); requestId.write(g); }
@@ -482,6 +501,7 @@ public final class Wire {
       if (waitField != null) { g.writeFieldName("wait"); Json.writeDuration(g, waitField); }
       if (waitForever != false) { g.writeFieldName("waitForever"); g.writeBoolean(waitForever); }
       if (card != null) { g.writeFieldName("card"); card.write(g); }
+      if (separate != false) { g.writeFieldName("separate"); g.writeBoolean(separate); }
     }
     public static AwaitCounterRequest read(JsonParser p) throws IOException {
       var m = new AwaitCounterRequest();
@@ -495,6 +515,7 @@ public final class Wire {
           case "wait" -> m.waitField = Json.readDuration(p);
           case "waitForever" -> m.waitForever = p.getBooleanValue();
           case "card" -> m.card = Card.read(p);
+          case "separate" -> m.separate = p.getBooleanValue();
           default -> p.skipChildren();
         }
       }
@@ -712,6 +733,8 @@ public final class Wire {
     public CampaignRequest waitForever(boolean v) { waitForever = v; return this; }
     public Card card = null;
     public CampaignRequest card(Card v) { card = v; return this; }
+    public boolean separate = false;
+    public CampaignRequest separate(boolean v) { separate = v; return this; }
     void writeFields(JsonGenerator g) throws IOException {
       if (!namespace.isEmpty()) { g.writeFieldName("namespace"); g.writeString(namespace); }
       if (requestId != null) { g.writeFieldName("requestId"); requestId.write(g); }
@@ -722,6 +745,7 @@ public final class Wire {
       if (waitField != null) { g.writeFieldName("wait"); Json.writeDuration(g, waitField); }
       if (waitForever != false) { g.writeFieldName("waitForever"); g.writeBoolean(waitForever); }
       if (card != null) { g.writeFieldName("card"); card.write(g); }
+      if (separate != false) { g.writeFieldName("separate"); g.writeBoolean(separate); }
     }
     public static CampaignRequest read(JsonParser p) throws IOException {
       var m = new CampaignRequest();
@@ -736,6 +760,7 @@ public final class Wire {
           case "wait" -> m.waitField = Json.readDuration(p);
           case "waitForever" -> m.waitForever = p.getBooleanValue();
           case "card" -> m.card = Card.read(p);
+          case "separate" -> m.separate = p.getBooleanValue();
           default -> p.skipChildren();
         }
       }
@@ -747,9 +772,12 @@ public final class Wire {
     public CampaignResponse term(long v) { term = v; return this; }
     public long ticket = 0;
     public CampaignResponse ticket(long v) { ticket = v; return this; }
+    public boolean lost = false;
+    public CampaignResponse lost(boolean v) { lost = v; return this; }
     void writeFields(JsonGenerator g) throws IOException {
       if (term != 0) { g.writeFieldName("term"); Json.writeLong(g, term); }
       if (ticket != 0) { g.writeFieldName("ticket"); Json.writeLong(g, ticket); }
+      if (lost != false) { g.writeFieldName("lost"); g.writeBoolean(lost); }
     }
     public static CampaignResponse read(JsonParser p) throws IOException {
       var m = new CampaignResponse();
@@ -757,227 +785,7 @@ public final class Wire {
         switch (p.currentName()) {
           case "term" -> m.term = Json.readLong(p);
           case "ticket" -> m.ticket = Json.readLong(p);
-          default -> p.skipChildren();
-        }
-      }
-      return m;
-    }
-  }
-  public static final class CancelAcquireRequest extends Request<CancelAcquireResponse> {
-    private static final Method METHOD = new Method("MutexService/CancelAcquire", true, true, false);
-    public Method method() { return METHOD; }
-    CancelAcquireResponse response(JsonParser p) throws IOException { return CancelAcquireResponse.read(p); }
-    public String name = "";
-    public CancelAcquireRequest name(String v) { name = v; return this; }
-    public long leaseId = 0;
-    public CancelAcquireRequest leaseId(long v) { leaseId = v; return this; }
-    void writeFields(JsonGenerator g) throws IOException {
-      if (!namespace.isEmpty()) { g.writeFieldName("namespace"); g.writeString(namespace); }
-      if (requestId != null) { g.writeFieldName("requestId"); requestId.write(g); }
-      if (!name.isEmpty()) { g.writeFieldName("name"); g.writeString(name); }
-      if (leaseId != 0) { g.writeFieldName("leaseId"); Json.writeLong(g, leaseId); }
-    }
-    public static CancelAcquireRequest read(JsonParser p) throws IOException {
-      var m = new CancelAcquireRequest();
-      for (Json.beginObject(p); Json.nextField(p); ) {
-        switch (p.currentName()) {
-          case "namespace" -> m.namespace = Json.readString(p);
-          case "requestId" -> m.requestId = RequestId.read(p);
-          case "name" -> m.name = Json.readString(p);
-          case "leaseId" -> m.leaseId = Json.readLong(p);
-          default -> p.skipChildren();
-        }
-      }
-      return m;
-    }
-  }
-  public static final class CancelAcquireResponse extends Message {
-    public boolean released = false;
-    public CancelAcquireResponse released(boolean v) { released = v; return this; }
-    void writeFields(JsonGenerator g) throws IOException {
-      if (released != false) { g.writeFieldName("released"); g.writeBoolean(released); }
-    }
-    public static CancelAcquireResponse read(JsonParser p) throws IOException {
-      var m = new CancelAcquireResponse();
-      for (Json.beginObject(p); Json.nextField(p); ) {
-        switch (p.currentName()) {
-          case "released" -> m.released = p.getBooleanValue();
-          default -> p.skipChildren();
-        }
-      }
-      return m;
-    }
-  }
-  public static final class CancelAwaitRequest extends Request<CancelAwaitResponse> {
-    private static final Method METHOD = new Method("CounterService/CancelAwait", true, true, false);
-    public Method method() { return METHOD; }
-    CancelAwaitResponse response(JsonParser p) throws IOException { return CancelAwaitResponse.read(p); }
-    public String name = "";
-    public CancelAwaitRequest name(String v) { name = v; return this; }
-    public long leaseId = 0;
-    public CancelAwaitRequest leaseId(long v) { leaseId = v; return this; }
-    public long atLeast = 0;
-    public CancelAwaitRequest atLeast(long v) { atLeast = v; return this; }
-    void writeFields(JsonGenerator g) throws IOException {
-      if (!namespace.isEmpty()) { g.writeFieldName("namespace"); g.writeString(namespace); }
-      if (requestId != null) { g.writeFieldName("requestId"); requestId.write(g); }
-      if (!name.isEmpty()) { g.writeFieldName("name"); g.writeString(name); }
-      if (leaseId != 0) { g.writeFieldName("leaseId"); Json.writeLong(g, leaseId); }
-      if (atLeast != 0) { g.writeFieldName("atLeast"); Json.writeLong(g, atLeast); }
-    }
-    public static CancelAwaitRequest read(JsonParser p) throws IOException {
-      var m = new CancelAwaitRequest();
-      for (Json.beginObject(p); Json.nextField(p); ) {
-        switch (p.currentName()) {
-          case "namespace" -> m.namespace = Json.readString(p);
-          case "requestId" -> m.requestId = RequestId.read(p);
-          case "name" -> m.name = Json.readString(p);
-          case "leaseId" -> m.leaseId = Json.readLong(p);
-          case "atLeast" -> m.atLeast = Json.readLong(p);
-          default -> p.skipChildren();
-        }
-      }
-      return m;
-    }
-  }
-  public static final class CancelAwaitResponse extends Message {
-    void writeFields(JsonGenerator g) throws IOException {
-    }
-    public static CancelAwaitResponse read(JsonParser p) throws IOException {
-      var m = new CancelAwaitResponse();
-      for (Json.beginObject(p); Json.nextField(p); ) {
-        switch (p.currentName()) {
-          default -> p.skipChildren();
-        }
-      }
-      return m;
-    }
-  }
-  public static final class CancelBarrierRequest extends Request<CancelBarrierResponse> {
-    private static final Method METHOD = new Method("BarrierService/CancelBarrier", true, true, false);
-    public Method method() { return METHOD; }
-    CancelBarrierResponse response(JsonParser p) throws IOException { return CancelBarrierResponse.read(p); }
-    public String name = "";
-    public CancelBarrierRequest name(String v) { name = v; return this; }
-    public long leaseId = 0;
-    public CancelBarrierRequest leaseId(long v) { leaseId = v; return this; }
-    void writeFields(JsonGenerator g) throws IOException {
-      if (!namespace.isEmpty()) { g.writeFieldName("namespace"); g.writeString(namespace); }
-      if (requestId != null) { g.writeFieldName("requestId"); requestId.write(g); }
-      if (!name.isEmpty()) { g.writeFieldName("name"); g.writeString(name); }
-      if (leaseId != 0) { g.writeFieldName("leaseId"); Json.writeLong(g, leaseId); }
-    }
-    public static CancelBarrierRequest read(JsonParser p) throws IOException {
-      var m = new CancelBarrierRequest();
-      for (Json.beginObject(p); Json.nextField(p); ) {
-        switch (p.currentName()) {
-          case "namespace" -> m.namespace = Json.readString(p);
-          case "requestId" -> m.requestId = RequestId.read(p);
-          case "name" -> m.name = Json.readString(p);
-          case "leaseId" -> m.leaseId = Json.readLong(p);
-          default -> p.skipChildren();
-        }
-      }
-      return m;
-    }
-  }
-  public static final class CancelBarrierResponse extends Message {
-    void writeFields(JsonGenerator g) throws IOException {
-    }
-    public static CancelBarrierResponse read(JsonParser p) throws IOException {
-      var m = new CancelBarrierResponse();
-      for (Json.beginObject(p); Json.nextField(p); ) {
-        switch (p.currentName()) {
-          default -> p.skipChildren();
-        }
-      }
-      return m;
-    }
-  }
-  public static final class CancelCampaignRequest extends Request<CancelCampaignResponse> {
-    private static final Method METHOD = new Method("ElectionService/CancelCampaign", true, true, false);
-    public Method method() { return METHOD; }
-    CancelCampaignResponse response(JsonParser p) throws IOException { return CancelCampaignResponse.read(p); }
-    public String name = "";
-    public CancelCampaignRequest name(String v) { name = v; return this; }
-    public long leaseId = 0;
-    public CancelCampaignRequest leaseId(long v) { leaseId = v; return this; }
-    void writeFields(JsonGenerator g) throws IOException {
-      if (!namespace.isEmpty()) { g.writeFieldName("namespace"); g.writeString(namespace); }
-      if (requestId != null) { g.writeFieldName("requestId"); requestId.write(g); }
-      if (!name.isEmpty()) { g.writeFieldName("name"); g.writeString(name); }
-      if (leaseId != 0) { g.writeFieldName("leaseId"); Json.writeLong(g, leaseId); }
-    }
-    public static CancelCampaignRequest read(JsonParser p) throws IOException {
-      var m = new CancelCampaignRequest();
-      for (Json.beginObject(p); Json.nextField(p); ) {
-        switch (p.currentName()) {
-          case "namespace" -> m.namespace = Json.readString(p);
-          case "requestId" -> m.requestId = RequestId.read(p);
-          case "name" -> m.name = Json.readString(p);
-          case "leaseId" -> m.leaseId = Json.readLong(p);
-          default -> p.skipChildren();
-        }
-      }
-      return m;
-    }
-  }
-  public static final class CancelCampaignResponse extends Message {
-    public boolean resigned = false;
-    public CancelCampaignResponse resigned(boolean v) { resigned = v; return this; }
-    void writeFields(JsonGenerator g) throws IOException {
-      if (resigned != false) { g.writeFieldName("resigned"); g.writeBoolean(resigned); }
-    }
-    public static CancelCampaignResponse read(JsonParser p) throws IOException {
-      var m = new CancelCampaignResponse();
-      for (Json.beginObject(p); Json.nextField(p); ) {
-        switch (p.currentName()) {
-          case "resigned" -> m.resigned = p.getBooleanValue();
-          default -> p.skipChildren();
-        }
-      }
-      return m;
-    }
-  }
-  public static final class CancelClaimRequest extends Request<CancelClaimResponse> {
-    private static final Method METHOD = new Method("QueueService/CancelClaim", true, true, false);
-    public Method method() { return METHOD; }
-    CancelClaimResponse response(JsonParser p) throws IOException { return CancelClaimResponse.read(p); }
-    public String queue = "";
-    public CancelClaimRequest queue(String v) { queue = v; return this; }
-    public long leaseId = 0;
-    public CancelClaimRequest leaseId(long v) { leaseId = v; return this; }
-    void writeFields(JsonGenerator g) throws IOException {
-      if (!namespace.isEmpty()) { g.writeFieldName("namespace"); g.writeString(namespace); }
-      if (requestId != null) { g.writeFieldName("requestId"); requestId.write(g); }
-      if (!queue.isEmpty()) { g.writeFieldName("queue"); g.writeString(queue); }
-      if (leaseId != 0) { g.writeFieldName("leaseId"); Json.writeLong(g, leaseId); }
-    }
-    public static CancelClaimRequest read(JsonParser p) throws IOException {
-      var m = new CancelClaimRequest();
-      for (Json.beginObject(p); Json.nextField(p); ) {
-        switch (p.currentName()) {
-          case "namespace" -> m.namespace = Json.readString(p);
-          case "requestId" -> m.requestId = RequestId.read(p);
-          case "queue" -> m.queue = Json.readString(p);
-          case "leaseId" -> m.leaseId = Json.readLong(p);
-          default -> p.skipChildren();
-        }
-      }
-      return m;
-    }
-  }
-  public static final class CancelClaimResponse extends Message {
-    public int returned = 0;
-    public CancelClaimResponse returned(int v) { returned = v; return this; }
-    void writeFields(JsonGenerator g) throws IOException {
-      if (returned != 0) { g.writeFieldName("returned"); g.writeNumber(returned); }
-    }
-    public static CancelClaimResponse read(JsonParser p) throws IOException {
-      var m = new CancelClaimResponse();
-      for (Json.beginObject(p); Json.nextField(p); ) {
-        switch (p.currentName()) {
-          case "returned" -> m.returned = (int) Json.readLong(p);
+          case "lost" -> m.lost = p.getBooleanValue();
           default -> p.skipChildren();
         }
       }
@@ -1041,55 +849,6 @@ public final class Wire {
       return m;
     }
   }
-  public static final class CancelLocksRequest extends Request<CancelLocksResponse> {
-    private static final Method METHOD = new Method("MutexService/CancelLocks", true, true, false);
-    public Method method() { return METHOD; }
-    CancelLocksResponse response(JsonParser p) throws IOException { return CancelLocksResponse.read(p); }
-    public long leaseId = 0;
-    public CancelLocksRequest leaseId(long v) { leaseId = v; return this; }
-    public long ask = 0;
-    public CancelLocksRequest ask(long v) { ask = v; return this; }
-    public List<String> names = List.of();
-    public CancelLocksRequest names(List<String> v) { names = v; return this; }
-    void writeFields(JsonGenerator g) throws IOException {
-      if (!namespace.isEmpty()) { g.writeFieldName("namespace"); g.writeString(namespace); }
-      if (requestId != null) { g.writeFieldName("requestId"); requestId.write(g); }
-      if (leaseId != 0) { g.writeFieldName("leaseId"); Json.writeLong(g, leaseId); }
-      if (ask != 0) { g.writeFieldName("ask"); Json.writeUnsigned(g, ask); }
-      if (!names.isEmpty()) { g.writeFieldName("names"); g.writeStartArray(); for (var v : names) g.writeString(v); g.writeEndArray(); }
-    }
-    public static CancelLocksRequest read(JsonParser p) throws IOException {
-      var m = new CancelLocksRequest();
-      for (Json.beginObject(p); Json.nextField(p); ) {
-        switch (p.currentName()) {
-          case "namespace" -> m.namespace = Json.readString(p);
-          case "requestId" -> m.requestId = RequestId.read(p);
-          case "leaseId" -> m.leaseId = Json.readLong(p);
-          case "ask" -> m.ask = Json.readUnsigned(p);
-          case "names" -> { m.names = new ArrayList<>(); for (Json.beginArray(p); Json.nextItem(p); ) m.names.add(Json.readString(p)); }
-          default -> p.skipChildren();
-        }
-      }
-      return m;
-    }
-  }
-  public static final class CancelLocksResponse extends Message {
-    public boolean released = false;
-    public CancelLocksResponse released(boolean v) { released = v; return this; }
-    void writeFields(JsonGenerator g) throws IOException {
-      if (released != false) { g.writeFieldName("released"); g.writeBoolean(released); }
-    }
-    public static CancelLocksResponse read(JsonParser p) throws IOException {
-      var m = new CancelLocksResponse();
-      for (Json.beginObject(p); Json.nextField(p); ) {
-        switch (p.currentName()) {
-          case "released" -> m.released = p.getBooleanValue();
-          default -> p.skipChildren();
-        }
-      }
-      return m;
-    }
-  }
   public static final class CancelRateRequest extends Request<CancelRateResponse> {
     private static final Method METHOD = new Method("RateWaitService/CancelRate", true, true, false);
     public Method method() { return METHOD; }
@@ -1129,6 +888,41 @@ public final class Wire {
       for (Json.beginObject(p); Json.nextField(p); ) {
         switch (p.currentName()) {
           case "canceled" -> m.canceled = p.getBooleanValue();
+          default -> p.skipChildren();
+        }
+      }
+      return m;
+    }
+  }
+  public static final class CancelRequestRequest extends Request<CancelRequestResponse> {
+    private static final Method METHOD = new Method("LeaseService/CancelRequest", true, false, false);
+    public Method method() { return METHOD; }
+    CancelRequestResponse response(JsonParser p) throws IOException { return CancelRequestResponse.read(p); }
+    public RequestId request = null;
+    public CancelRequestRequest request(RequestId v) { request = v; return this; }
+    void writeFields(JsonGenerator g) throws IOException {
+      if (!namespace.isEmpty()) { g.writeFieldName("namespace"); g.writeString(namespace); }
+      if (request != null) { g.writeFieldName("request"); request.write(g); }
+    }
+    public static CancelRequestRequest read(JsonParser p) throws IOException {
+      var m = new CancelRequestRequest();
+      for (Json.beginObject(p); Json.nextField(p); ) {
+        switch (p.currentName()) {
+          case "namespace" -> m.namespace = Json.readString(p);
+          case "request" -> m.request = RequestId.read(p);
+          default -> p.skipChildren();
+        }
+      }
+      return m;
+    }
+  }
+  public static final class CancelRequestResponse extends Message {
+    void writeFields(JsonGenerator g) throws IOException {
+    }
+    public static CancelRequestResponse read(JsonParser p) throws IOException {
+      var m = new CancelRequestResponse();
+      for (Json.beginObject(p); Json.nextField(p); ) {
+        switch (p.currentName()) {
           default -> p.skipChildren();
         }
       }
@@ -1999,14 +1793,18 @@ public final class Wire {
   public static final class EnterBarrierResponse extends Message {
     public long round = 0;
     public EnterBarrierResponse round(long v) { round = v; return this; }
+    public boolean lost = false;
+    public EnterBarrierResponse lost(boolean v) { lost = v; return this; }
     void writeFields(JsonGenerator g) throws IOException {
       if (round != 0) { g.writeFieldName("round"); Json.writeLong(g, round); }
+      if (lost != false) { g.writeFieldName("lost"); g.writeBoolean(lost); }
     }
     public static EnterBarrierResponse read(JsonParser p) throws IOException {
       var m = new EnterBarrierResponse();
       for (Json.beginObject(p); Json.nextField(p); ) {
         switch (p.currentName()) {
           case "round" -> m.round = Json.readLong(p);
+          case "lost" -> m.lost = p.getBooleanValue();
           default -> p.skipChildren();
         }
       }
