@@ -48,6 +48,11 @@ var scripted = []Plant{
 		Package: "./recipes/test", Test: "TestSuspectsExcludeOthersForALimitedTime",
 	},
 	{
+		Name: "mutant_223", Bug: "a request that arrives after its cancellation takes effect",
+		Fault: "F01", Workloads: "mutexes", Checker: "R12",
+		Package: "./recipes/test", Test: "TestTranscripts",
+	},
+	{
 		Name: "mutant_157", Bug: "each session of a process runs a suspect",
 		Fault: "F01", Workloads: "queues", Checker: "Q24",
 		Package: "./recipes/test", Test: "TestCrashingJobDiesAlone",

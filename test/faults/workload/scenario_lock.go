@@ -15,6 +15,7 @@ var lockScenarios = []Scenario{
 	{Name: "lock-order", Workload: history.Locks, Random: true, Every: 8 * time.Second, Proves: []string{"R4", "M2", "M4", "M5", "M18"}, run: walkLock},
 	{Name: "mutex", Workload: history.Mutexes, Proves: []string{"M2", "M6", "M7", "M8", "M9", "M10", "M13", "R6"}, run: mutexRules},
 	{Name: "deadlock", Workload: history.Locks, Proves: []string{"M22"}, run: deadlockRules},
+	{Name: "requests", Workload: history.Mutexes, Proves: []string{"R12"}, run: requestRules},
 	{Name: "upgrade", Workload: history.Locks, Proves: []string{"M20"}, run: upgradeRules},
 }
 
