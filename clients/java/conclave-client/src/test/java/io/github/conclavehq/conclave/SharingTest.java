@@ -252,9 +252,16 @@ class SharingTest extends ClientTestBase {
         Registration registration = instance("a").registerInBackground();
         arrived.await();
         registration.close();
-        AtomicInteger removals = new AtomicInteger();
-        relay.holds = sent -> sent.contains("DeregisterInstance") && removals.incrementAndGet() < 0;
-        TestNode.until("the removal", () -> removals.get() > 0 && instances().equals(List.of("other")));
+        CountDownLatch passed = new CountDownLatch(1);
+        relay.holds = sent -> {
+            if (sent.contains("RegisterInstance")) {
+                passed.countDown();
+            }
+            return false;
+        };
+        passed.await();
+        new Signal().pause(500); // the late request has no response that the test could wait for
+        assertEquals(List.of("other"), instances());
     }
 
     @Test
