@@ -79,7 +79,7 @@ func TestTextRules(t *testing.T) {
 func TestNumberRules(t *testing.T) {
 	id := func(client string, sequence, below uint64) func(*check) {
 		return func(c *check) {
-			c.requestID(&conclavev1.RequestId{Client: client, Sequence: sequence, DoneBelow: below})
+			c.requestID("request_id", &conclavev1.RequestId{Client: client, Sequence: sequence, DoneBelow: below})
 		}
 	}
 	wait := func(d time.Duration, forever bool) func(*check) {
@@ -88,7 +88,7 @@ func TestNumberRules(t *testing.T) {
 	ttl := func(d time.Duration) func(*check) { return func(c *check) { c.ttl(durationpb.New(d)) } }
 	testRules(t, []rule{
 		{"request id", id("c", 1, 1), ""},
-		{"no request id", func(c *check) { c.requestID(nil) }, ""},
+		{"no request id", func(c *check) { c.requestID("request_id", nil) }, ""},
 		{"no client", id("", 1, 0), "request_id.client must have 1 to 64 bytes, not 0"},
 		{"long client", id(long(65), 1, 0), "request_id.client must have 1 to 64 bytes, not 65"},
 		{"NUL in a client", id("a\x00", 1, 0), "request_id.client must not contain control characters; it has U+0000 at byte 1"},
