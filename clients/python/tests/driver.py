@@ -176,7 +176,10 @@ class Operation(Request):
 
     def do_work(self):
         def handle(job):
-            if job.body == b"fast":
+            if job.body == b"spawns":
+                client.queue("next").enqueue("")
+                client.txn(then=[conclave.txn.Enqueue("next", "")])
+            if job.body in (b"fast", b"spawns"):
                 return None
             outcome = self.handlers[job.id] = Future()
             self.emit_job(job)

@@ -144,7 +144,10 @@ class Operation(Request):
 
     async def do_work(self):
         async def handle(job):
-            if job.body == b"fast":
+            if job.body == b"spawns":
+                await client.queue("next").enqueue("")
+                await client.txn(then=[conclave.txn.Enqueue("next", "")])
+            if job.body in (b"fast", b"spawns"):
                 return None
             outcome = self.handlers[job.id] = asyncio.Future()
             self.emit_job(job)

@@ -104,6 +104,7 @@ def test_keyboard_interrupt_leaves_the_wait_queue(client, background):
 
 
 def test_close_releases_interrupts_and_stops_threads(client, settings, background):
+    assert leases(client) == []  # starts the thread of this client's connection
     before = set(threading.enumerate())
     other = conclave.Client(**settings)
     hold = other.lock("m").acquire()
@@ -111,7 +112,7 @@ def test_close_releases_interrupts_and_stops_threads(client, settings, backgroun
     calls = [background(other.lock("m").acquire), background(list, other.watch("k"))]
     calls.append(background(other.queue("q").work, print))
     calls.append(background(other.election("e").run, lambda term: term.lost.wait()))
-    until(lambda: mutex(client).get("waiting") and client.election("e").leader() and len(leases(client)) == 4)
+    until(lambda: mutex(client).get("waiting") and client.election("e").leader() and len(leases(client)) == 3)
 
     other.close()
     assert [type(call.exception()) for call in calls] == [conclave.Closed] * 4

@@ -33,10 +33,9 @@ def output(program, settings):
 
 @pytest.fixture
 def plain_http(monkeypatch):
-    """Makes the node reject upgrades, and leaves four connections for waits and streams."""
+    """Makes the node reject upgrades, and leaves 20 connections for waits and streams."""
     monkeypatch.setattr("conclave._transport.connect._UPGRADE", "Connection: Upgrade\r\nUpgrade: other\r\n")
-    monkeypatch.setattr("conclave._transport.link._MAX_WAITS", 4)
-    monkeypatch.setattr("conclave._transport.plain._TURN", 0.1)
+    monkeypatch.setattr("conclave._transport.plain._max_lasting", lambda: 20)
 
 
 def pipelines(aio_client):
@@ -77,7 +76,7 @@ def test_held_locks_and_registrations_need_no_threads(settings):
                     print(len(client.call(conclave.api.LIST_LEASES, {})["leases"]))
         asyncio.run(main())
     """
-    assert output(program, settings) == ["True", "True", "4"]
+    assert output(program, settings) == ["True", "True", "3"]
 
 
 def test_renewals_need_no_free_descriptor(settings):
@@ -131,8 +130,26 @@ def test_broken_lock_spares_the_others_of_its_session(client):
     with pytest.raises(conclave.LockLost):
         first.release()
     with client.lock("m", ttl=300):
-        assert int(mutex(client)["hold"]["leaseId"]) != session
+        assert int(mutex(client)["hold"]["leaseId"]) == session
     client.put("k", "v", guard=second)
+
+
+def test_callers_of_one_name_share_a_session(run, client):
+    @run
+    async def _(aio_client):
+        inside = []
+
+        async def work():
+            async with aio_client.lock("m", ttl=300):
+                inside.append(None)
+                await asyncio.sleep(0)
+                assert len(inside) == 1
+                inside.pop()
+            await aio_client.counter("c").add()
+            await aio_client.counter("c").wait(50)
+
+        await asyncio.gather(*(work() for _ in range(50)))
+        assert len(leases(client)) <= 2  # a counter's waits have the default TTL
 
 
 def test_denied_wait_spares_the_others_of_its_session(tmp_path, background):
@@ -271,7 +288,7 @@ def test_waits_and_watches_survive_the_end_of_their_connection(run, client):
             assert (await waiting).held and (await anext(events)).text == "v"
 
 
-def test_waits_and_watches_take_turns_over_plain_http(plain_http, run, client):
+def test_waits_and_watches_are_limited_over_plain_http(plain_http, run, client):
     names = [f"m/{n}" for n in range(8)]
     holds = [client.lock(name, ttl=300).acquire() for name in names]
 
@@ -282,7 +299,10 @@ def test_waits_and_watches_take_turns_over_plain_http(plain_http, run, client):
         waits = [asyncio.create_task(aio_client.lock(name, ttl=300).acquire()) for name in names]
         await asyncio.to_thread(until, lambda: all(mutex(client, name).get("waiting") for name in names))
         assert not pipelines(aio_client)
-        assert len(aio_client._core.nodes.current[0].calls._waits._running) <= 4
+        with pytest.raises(conclave.LimitExceeded, match="Upgrade") as raised:
+            for _ in range(5):
+                watches.append(await aio_client.watch("k").__aenter__())
+        assert raised.value.reason == "TOO_MANY"
         for hold, wait in zip(holds[::-1], waits[::-1], strict=True):
             hold.release()
             assert (await wait).held

@@ -7,7 +7,8 @@ import pytest
 
 import conclave
 from conclave import api
-from conftest import Node
+from conclave._runtime.clock import now
+from conftest import PATIENCE, Node
 
 
 @pytest.fixture(scope="module")
@@ -40,15 +41,19 @@ def test_interrupted_write_does_not_break_other_connections(node, monkeypatch):
         stop.set()
         sendall(connection, data)
 
+    def post(client, *signals):
+        """Makes one attempt in this thread, so no retry hides a failure."""
+        transport = client._core.nodes.current[0].calls.transport
+        return transport.post(api.LIST_NAMESPACES.name, b"{}", "", now() + PATIENCE, signals)[0]
+
     with conclave.Client(node.url, ssl_context=node.tls) as client:
         with conclave.Client(node.url, ssl_context=node.tls) as other:
-            client.get("k")
-            other.get("k")
-            with monkeypatch.context() as patch:
+            post(client)
+            post(other)
+            with monkeypatch.context() as patch, pytest.raises(conclave.Unavailable):
                 patch.setattr(ssl.SSLSocket, "sendall", stop_and_send)
-                assert list(client.watch("k", stop=stop)) == []
-            # This call has no request ID, so no retry hides a failure.
-            assert other.call(api.CREATE_NAMESPACE, {"name": "n"})["namespace"]["name"] == "n"
+                post(client, stop._signal)
+            assert post(other)["namespaces"]
 
 
 @pytest.mark.filterwarnings("ignore:.*fork.*:DeprecationWarning")

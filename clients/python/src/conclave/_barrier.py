@@ -11,7 +11,7 @@ from ._lease.lease import Lease
 from ._lease.tenure import Ask, Source, Tenure
 from ._lease.waits import Wait, wait_fields
 from ._lock.lock import Reusable
-from ._method import Req, Res, Unary
+from ._method import Unary
 from ._runtime.signal import Signal, Stop, signal_of
 from ._runtime.steps import blocking, interruptible
 from ._values import Seconds, check_count, check_name, check_seconds, number
@@ -22,24 +22,16 @@ OnLoss = Literal["wait", "break", "shrink"]
 _POLICIES = {"wait": "ON_LOSS_UNSPECIFIED", "break": "ON_LOSS_BREAK", "shrink": "ON_LOSS_SHRINK"}
 
 
-class _BarrierWait(Wait[Req, Res]):
-    def __init__(self, barrier: "Barrier", lease: Lease, line: object) -> None:
-        super().__init__(lease, f"barrier {barrier.name!r}", line)
-        self.barrier = barrier
-        self.party = {"name": barrier.name, "leaseId": lease.id}
-
-    async def cancel(self) -> None:
-        await self.call(api.CANCEL_BARRIER, self.party)
-
-
-class _Enter(
-    _BarrierWait[api.EnterBarrierRequest, api.EnterBarrierResponse],
-    Ask[api.EnterBarrierRequest, api.EnterBarrierResponse],
-):
+class _Enter(Ask[api.EnterBarrierRequest, api.EnterBarrierResponse]):
     method = api.ENTER_BARRIER
     kind = "barrier"
     completed = False
     """Whether the party has done its work. Otherwise it leaves as lost."""
+
+    def __init__(self, barrier: "Barrier", lease: Lease) -> None:
+        super().__init__(lease, f"barrier {barrier.name!r}", barrier.name)
+        self.barrier = barrier
+        self.party = {"name": barrier.name, "leaseId": lease.id}
 
     def request(self, wait: dict[str, Any]) -> api.EnterBarrierRequest:
         return cast(api.EnterBarrierRequest, self.party | self.barrier._rules | wait)
@@ -62,11 +54,8 @@ class _Enter(
         return api.LEAVE_BARRIER, self.party | {"round": key.token, "lost": not self.completed}
 
 
-class _AwaitOthers(_BarrierWait[Any, api.LeaveBarrierResponse]):
+class _AwaitOthers(Wait[Any, api.LeaveBarrierResponse]):
     method = api.LEAVE_BARRIER
-
-    def keys(self, response: api.LeaveBarrierResponse) -> list[Key]:
-        return []
 
 
 class Round(Tenure):
@@ -106,7 +95,7 @@ class Round(Tenure):
             return
         barrier, key = self._ask.barrier, self._grant.key
         fields, wait, deadline = wait_fields(barrier._timeout, math.inf)
-        others = _AwaitOthers(barrier, self._ask.lease, object())  # the entry still has the session's line
+        others = _AwaitOthers(self._ask.lease, self._ask.what)
         leave = partial(others.run, self._ask.release_call(key)[1] | fields, wait, deadline)
         try:
             await enclosed(partial(interruptible, leave, barrier._stop))
@@ -116,9 +105,8 @@ class Round(Tenure):
             self._report_end(failure)
             self._recover()  # leaves without waiting, in case the request has not arrived
             raise failure from None
-        others.line.leave()
-        self._ask.line.leave()
-        await self._return_session(clean=True)
+        self._ask.settled.fire()
+        await self._return_session()
 
 
 class Barrier(Reusable[Round]):
@@ -152,9 +140,8 @@ class Barrier(Reusable[Round]):
         return await self._acquire()
 
     async def _acquire(self) -> Round:
-        line = "barrier", self.name
         return await self._source.acquire(
-            Round, line, lambda lease: _Enter(self, lease, line), self._timeout, self._stop
+            Round, partial(_Enter, self), self._timeout, self._stop, party=self.name
         )
 
     def __repr__(self) -> str:

@@ -3,7 +3,6 @@
 from typing import Any, cast
 
 from . import api
-from ._grant.grants import Key
 from ._lease.lease import Lease
 from ._lease.tenure import Ask, Source
 from ._lease.waits import wait_fields
@@ -17,17 +16,11 @@ class _Await(Ask[api.AwaitCounterRequest, api.AwaitCounterResponse]):
     method = api.AWAIT_COUNTER
 
     def __init__(self, lease: Lease, name: str, at_least: int) -> None:
-        super().__init__(lease, f"counter {name!r}", ("counter", name, at_least))
-        self._waiter = {"name": name, "leaseId": lease.id, "atLeast": at_least}
+        super().__init__(lease, f"counter {name!r}")
+        self._waiter = {"name": name, "leaseId": lease.id, "atLeast": at_least, "separate": True}
 
     def request(self, wait: dict[str, Any]) -> api.AwaitCounterRequest:
         return cast(api.AwaitCounterRequest, self._waiter | wait)
-
-    def keys(self, response: api.AwaitCounterResponse) -> list[Key]:
-        return []
-
-    async def cancel(self) -> None:
-        await self.call(api.CANCEL_AWAIT, self._waiter)
 
 
 class Counter:
@@ -80,14 +73,12 @@ class Counter:
                 response, _ = await ask.run(ask.request(fields), wait, deadline)
             except Conflict as error:  # the timeout was 0
                 raise WaitTimeout(str(error), info=error.info) from None
-            ask.line.leave()
-            ask.leave_seat(clean=True)
+            ask.leave_session()
             return number(response, "value")
 
         seconds = None if timeout is None else check_seconds("timeout", timeout)
-        name = "counter", self.name, at_least
         return await self._source.wait(
-            name, lambda lease: _Await(lease, self.name, at_least), send, seconds, signal_of(stop)
+            lambda lease: _Await(lease, self.name, at_least), send, seconds, signal_of(stop)
         )
 
     @blocking

@@ -83,20 +83,17 @@ class _Campaign(Ask[api.CampaignRequest, api.CampaignResponse]):
     kind = "term"
 
     def __init__(self, lease: Lease, name: str, value: api.Value, priority: int) -> None:
-        super().__init__(lease, f"the leadership of {name!r}", ("election", name))
+        super().__init__(lease, f"the leadership of {name!r}")
         self.name = name
         self.value = value
         self.priority = priority
 
     def request(self, wait: dict[str, Any]) -> api.CampaignRequest:
         request = {"name": self.name, "leaseId": self.lease.id, "value": self.value, **wait}
-        return cast(api.CampaignRequest, request | {"priority": self.priority})
+        return cast(api.CampaignRequest, request | {"priority": self.priority, "separate": True})
 
     def keys(self, response: api.CampaignResponse) -> list[Key]:
         return [Key("KIND_ELECTION", self.name, number(response, "term"))]
-
-    async def cancel(self) -> None:
-        await self.call(api.CANCEL_CAMPAIGN, {"name": self.name, "leaseId": self.lease.id})
 
     def release_call(self, key: Key) -> tuple[Unary[Any, Any], dict[str, Any]]:
         return api.RESIGN, {"name": key.name, "term": key.token}
@@ -124,11 +121,7 @@ class Election:
 
     async def _campaign(self, value: api.Value, priority: int, timeout: float | None, stop: Signal) -> Term:
         return await self._source.acquire(
-            Term,
-            ("election", self.name),
-            lambda lease: _Campaign(lease, self.name, value, priority),
-            timeout,
-            stop,
+            Term, lambda lease: _Campaign(lease, self.name, value, priority), timeout, stop
         )
 
     def run(

@@ -14,7 +14,7 @@ from ._election import Term
 from ._keys.kv import Fence, Guards, KeyValue, key_value
 from ._lease.tenure import Tenure
 from ._lock.lock import Hold
-from ._queue.enqueue import JobHeaders, JobOptions, job_request, observed_send, with_headers
+from ._queue.enqueue import JobHeaders, JobOptions, job_request, marked, observed_send, with_headers
 from ._queue.job import Job
 from ._rpc.call import Caller
 from ._runtime.signal import uninterrupted
@@ -169,7 +169,9 @@ def _messages(items: Iterable[Any], kind: type, argument: str) -> list[Any]:
 
 def _ops(items: Iterable[Op], argument: str, hook: JobHeaders | None) -> list[api.TxnOp]:
     ops: list[api.TxnOp] = _messages(items, Op, argument)
-    return [{"enqueue": with_headers(op["enqueue"].copy(), hook)} if "enqueue" in op else op for op in ops]
+    return [
+        {"enqueue": marked(with_headers(op["enqueue"].copy(), hook))} if "enqueue" in op else op for op in ops
+    ]
 
 
 async def _commit(

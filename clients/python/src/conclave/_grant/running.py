@@ -40,6 +40,11 @@ def open_blocks(context: Context | None = None) -> list["Running"]:
     return [each for each in blocks if not each.stopped.fired]
 
 
+def in_handler() -> bool:
+    """Reports whether the current thread or task runs under a job's claim."""
+    return any(each.grant.key.kind == "KIND_CLAIM" for each in open_blocks())
+
+
 def leave(blocks: Sequence[object]) -> None:
     """Takes the current task out of blocks, whose other work may still be running."""
     _inside.set(tuple(each for each in open_blocks() if each not in blocks))

@@ -44,6 +44,8 @@ class Renewable(OpenLease, Protocol):
 @dataclass(eq=False)
 class _Attempt:
     node: Node
+    left: Signal
+    """Fires when the client leaves the node's connections."""
     sent: float
     obsolete: Signal
     """Fires when another attempt has succeeded, or the session has ended."""
@@ -117,7 +119,7 @@ class Keeper:
                         log.warning(
                             "session %d: no response to a renewal from %s", lease.id, awaited.node.url
                         )
-                        lease.core.nodes.fail_over(awaited.node)
+                        lease.core.nodes.reconnect(awaited.node, awaited.left)
                     awaited = self._begin(obsolete, shared=awaited is None or not awaited.shared)
                 attempt = await self._next_result()
                 if attempt is None or attempt.obsolete is not obsolete:
@@ -138,7 +140,7 @@ class Keeper:
 
     def _begin(self, obsolete: Signal, shared: bool) -> _Attempt:
         core = self._lease.core
-        attempt = _Attempt(core.nodes.current[0], now(), obsolete, shared)
+        attempt = _Attempt(*core.nodes.current, now(), obsolete, shared)
         self._due = attempt.sent + max(self._lease.ttl / 5, 0.02)
         core.keepers.spawn(self._send(attempt))
         return attempt

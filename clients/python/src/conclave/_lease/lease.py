@@ -15,13 +15,12 @@ from .._rpc.core import REVOKE_TIMEOUT, Core, outlives_close, renewing
 from .._rpc.stream import Feed
 from .._runtime.clock import Backoff, margin, now, slack
 from .._runtime.log import log
-from .._runtime.signal import interrupted_by, raise_if_fired
+from .._runtime.signal import Signal, interrupted_by, raise_if_fired
 from .._runtime.steps import T, blocked_thread, pause, until
 from .._settings.lifetime import Lifetime
 from .._values import from_duration, number, to_duration
 from ..errors import Closed, Error, Lost, NotFound, OutcomeUnknown, SessionLost, Unavailable
 from .keeper import MAX_CHECKED, Keeper
-from .line import Line
 from .presence import Presence
 
 _BLOCK_PATIENCE = 2.0
@@ -44,7 +43,8 @@ class Lease(Expiring):
         self.grants = Grants(self)
         self.supervisor = Supervisor(core, self, self.ttl, self._settle)
         self.claims_jobs = False
-        self.lines: dict[Hashable, Line] = {}
+        self.endings: dict[Signal, Hashable] = {}
+        """The open releases and cancellations of what the session itself holds or awaits, with its name."""
         self.asks = itertools.count(1)
         self.extend(sent, self.ttl)
         self.keeper = Keeper(self, sent)
@@ -170,7 +170,7 @@ class Lease(Expiring):
         elif error.reason in ("LEASE_NOT_FOUND", "NAMESPACE_NOT_FOUND", "SESSION_LOST"):
             self.ended.fire(SessionLost(f"the server has ended the session: {error}"))
 
-    async def admit(self, keys: list[Key], sent: float, resent: bool) -> list[Grant]:
+    async def admit(self, keys: list[Key], sent: float, lost: bool = False) -> list[Grant]:
         """Records the grants of a response, and confirms those that may have been broken since."""
         if any(key.token <= 0 for key in keys):
             raise Error("the response has no valid fencing token")
@@ -179,8 +179,8 @@ class Lease(Expiring):
             if grants and self._presence is None:
                 self.listen()
             slow = now() - sent > slack(self.ttl)
-            if resent or slow:
-                await self.confirm([g for g in grants if resent or self.keeper.may_follow(g.key.token)])
+            if lost or slow:
+                await self.confirm([g for g in grants if lost or self.keeper.may_follow(g.key.token)])
         except BaseException:
             for grant in grants:
                 grant.ended.fire(grant.key.loss("it could not be confirmed"))

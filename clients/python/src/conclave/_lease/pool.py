@@ -4,7 +4,7 @@ Like Signal, all of this takes no lock, because a signal handler or the garbage 
 """
 
 import os
-from collections.abc import Collection, Hashable
+from collections.abc import Hashable
 
 from .._rpc.call import Caller
 from .._rpc.core import Core
@@ -16,81 +16,74 @@ from ..errors import Error, Unavailable
 from .lease import Lease
 
 _IDLE_SECONDS = 5.0
-_MAX_NAMES = 1000
-"""As many grants as one renewal can check."""
 _REPORT_TIME = 0.5
 """How long after its deadline a caller waits to learn why its session has not opened."""
 
 
 class _Shared:
-    """A session. It gives out seats while it is still opening, so that a burst opens one session."""
+    """A session. It takes callers while it is still opening, so that a burst opens one session."""
 
     def __init__(self, lifetime: Lifetime) -> None:
         self.lifetime = lifetime
         self.lease: Lease | None = None
         self.opened = Signal()
-        self.names: dict[Hashable, Seat] = {}
-        self.seats: set[Seat] = set()
+        self.parties: dict[Hashable, Use] = {}
+        self.uses: set[Use] = set()
         self.used_at = now()
         self.retired = False
 
     def admits(self) -> bool:
-        if self.retired or len(self.names) >= _MAX_NAMES:
-            return False
         lease = self.lease
         return lease is None or (lease.alive() and lease.until - now() > lease.ttl / 2)
 
     def retire(self) -> bool:
-        """Gives out no more seats, and reports whether all are free. A new taker sees `retired`."""
+        """Takes no more callers, and reports whether it has none. A new caller sees `retired`."""
         self.retired = True
-        return not self.seats
+        return not self.uses
 
     def close_if_unused(self) -> None:
-        if not self.seats and self.retire() and self.lease is not None:
+        if self.retire() and self.lease is not None:
             self.lease.discard()
 
 
-def _names(name: Hashable) -> Collection[Hashable]:
-    return name if isinstance(name, frozenset) else (name,)
-
-
-class Seat:
-    """The sole use of a name (or a frozenset of them) in a session, which the server treats as one holder."""
+class Use:
+    """One caller's use of a session, which keeps the session open."""
 
     lease: Lease
 
-    def __init__(self, session: _Shared, name: Hashable) -> None:
+    def __init__(self, session: _Shared, party: Hashable) -> None:
         self.reused = session.opened.fired
         """Whether the session was open before, and so may have been revoked unnoticed."""
         self._session = session
-        self._names = _names(name)
+        self._party = party
 
-    def take(self) -> bool:
+    def begin(self) -> bool:
         session = self._session
-        session.seats.add(self)
-        if all(session.names.setdefault(name, self) is self for name in self._names) and not session.retired:
+        session.uses.add(self)
+        free = self._party is None or session.parties.setdefault(self._party, self) is self
+        if free and not session.retired:
             return True
-        self.leave(clean=True)
+        self.end()
         return False
 
-    def leave(self, clean: bool) -> None:
-        """Unless the name is certainly neither held nor awaited, the session never uses it again."""
+    def end(self, error: BaseException | None = None) -> None:
         session = self._session
-        for name in self._names if clean else ():
-            if session.names.get(name) is self:
-                session.names.pop(name, None)
+        if isinstance(error, Error) and error.reason == "NOT_OWNER":  # the session's user was deleted
+            session.retire()
+        if session.parties.get(self._party) is self:
+            session.parties.pop(self._party, None)
         session.used_at = now()
-        session.seats.discard(self)
-        if session.retired or not clean:
+        session.uses.discard(self)
+        if session.retired:
             session.close_if_unused()
 
     def take_over(self) -> bool:
-        """Reports whether the session has no other seat, and never will. The caller may then close it."""
+        """Reports whether the session has no other caller, and never will. This one may then close it."""
         session = self._session
-        if len(session.seats) > 1:
+        if len(session.uses) > 1:
             return False
         session.retire()
-        return session.seats == {self}
+        return session.uses == {self}
 
 
 _Sessions = dict[_Shared, None]
@@ -101,17 +94,20 @@ class Pool:
         self._core = core
         self._sessions: dict[int, _Sessions] = {}  # by process ID, oldest first
 
-    async def take(self, caller: Caller, lifetime: Lifetime, name: Hashable) -> Seat:
-        """Returns a seat in an open session in which the name is unused."""
+    async def take(self, caller: Caller, lifetime: Lifetime, party: Hashable = None) -> Use:
+        """Begins to use an open session.
+
+        The server knows a barrier's `party` or an instance by its session, so no session has one twice.
+        """
         deadline = caller.deadline()
         while True:
             raise_if_fired([self._core.closing])
             sessions = self._sessions.setdefault(os.getpid(), {})
-            seat = self._find(sessions, lifetime, name)
-            opens = seat is None
-            if seat is None:
-                (seat := Seat(_Shared(lifetime), name)).take()
-            session = seat._session
+            use = self._find(sessions, lifetime, party)
+            opens = use is None
+            if use is None:
+                (use := Use(_Shared(lifetime), party)).begin()
+            session = use._session
             try:
                 if opens:
                     self._start(sessions, session, Caller(self._core, deadline - now()))
@@ -122,22 +118,17 @@ class Pool:
                     raise_if_fired(signals)
                 if session.lease is None:
                     raise session.opened.error or Unavailable("cannot open a session: timed out")
-                seat.lease = session.lease
-                return seat
+                use.lease = session.lease
+                return use
             except BaseException as error:
-                seat.leave(clean=True)
+                use.end()
                 if opens or not isinstance(error, Unavailable) or now() >= deadline:
                     raise  # otherwise another caller's timeout was shorter
 
-    def _find(self, sessions: _Sessions, lifetime: Lifetime, name: Hashable) -> Seat | None:
+    def _find(self, sessions: _Sessions, lifetime: Lifetime, party: Hashable) -> Use | None:
         for session in list(sessions):
-            free = (
-                session.names.keys().isdisjoint(_names(name))
-                and session.lifetime == lifetime
-                and session.admits()
-            )
-            if free and (seat := Seat(session, name)).take():
-                return seat
+            if session.lifetime == lifetime and session.admits() and (use := Use(session, party)).begin():
+                return use
         return None
 
     def _start(self, sessions: _Sessions, session: _Shared, caller: Caller) -> None:
@@ -145,8 +136,8 @@ class Pool:
             try:
                 session.lease = lease = await Lease.open(caller, session.lifetime)
                 session.opened.fire()
-                while not (session.retired and not session.seats) and not lease.ended.fired:
-                    if not session.seats and now() - session.used_at > _IDLE_SECONDS:
+                while not (session.retired and not session.uses) and not lease.ended.fired:
+                    if not session.uses and now() - session.used_at > _IDLE_SECONDS:
                         session.retire()
                     else:
                         await until((lease.ended,), _IDLE_SECONDS / 5)

@@ -22,9 +22,9 @@ from .._runtime.log import log
 from .._runtime.signal import Signal, interrupted_by, raise_if_fired
 from .._runtime.steps import interruptible
 from .._settings.lifetime import Lifetime
-from ..errors import Closed, ClosedAfterBlock, Deadlock, Error, Lost, OutcomeUnknown, SessionLost, WaitTimeout
+from ..errors import Closed, ClosedAfterBlock, Error, Lost, OutcomeUnknown, SessionLost
 from .lease import Lease
-from .pool import Pool, Seat
+from .pool import Pool, Use
 from .waits import Wait, wait_fields
 
 T = TypeVar("T", bound="Tenure")
@@ -42,8 +42,8 @@ class Ask(Wait[Req, Res]):
     kind = ""
     """For the observer."""
     exclusive = True
-    seat: Seat | None = None
-    """Its place in a shared session."""
+    use: Use | None = None
+    """Keeps a shared session open."""
 
     def request(self, wait: dict[str, Any]) -> Req:
         raise NotImplementedError
@@ -55,18 +55,15 @@ class Ask(Wait[Req, Res]):
         """Returns the keys that a grant stands for."""
         return [key]
 
-    async def give_back(self, key: Key) -> None:
-        await self.call(*self.release_call(key))
-
-    def leave_seat(self, clean: bool) -> None:
-        if self.seat is not None:
-            self.seat.leave(clean and self.line.left.fired)
+    def leave_session(self) -> None:
+        if self.use is not None:
+            self.use.end()
 
     def drop(self) -> None:
         """Releases a grant that an exception keeps from reaching the application."""
         for grant in self.granted:
             if grant.alive():
-                self.line.leaving = True
+                self.hold_back()
                 grant.ended.fire(_released(grant.key))
                 self.lease.core.tasks.spawn(self.release_quietly(grant.key))
             elif self.lease.alive():
@@ -93,32 +90,37 @@ class Source:
     sessions: Lease | Pool
     lifetime: Lifetime
 
+    @property
+    def separate(self) -> bool:
+        """Whether each request is its own holder. A session that the application names is one holder."""
+        return isinstance(self.sessions, Pool)
+
     async def acquire(
         self,
         tenure: type[T],
-        name: Hashable,
         ask: Callable[[Lease], Ask[Any, Any]],
         timeout: float | None,
         stop: Signal,
         observation: Observation = UNOBSERVED,
+        party: Hashable = None,
     ) -> T:
         try:
             observation.start()
-            return await self.wait(name, ask, partial(self._ask, tenure), timeout, stop, observation)
+            return await self.wait(ask, partial(self._ask, tenure), timeout, stop, observation, party)
         except BaseException as error:
             observation.fail_wait(error)
             raise
 
     async def wait(
         self,
-        name: Hashable,
         ask: Callable[[Lease], A],
         send: Callable[[A, float | None], Awaitable[R]],
         timeout: float | None,
         stop: Signal,
         observation: Observation = UNOBSERVED,
+        party: Hashable = None,
     ) -> R:
-        """Calls `send` with a request in a session that does not use the name, and with the time left."""
+        """Calls `send` with a request in a session, and with the time left. For `party`, see Pool.take."""
         began, opener = now(), self.caller
         if timeout:
             opener = Caller(opener.core, min(opener.timeout, max(timeout, _MIN_OPEN)))
@@ -126,14 +128,14 @@ class Source:
             raise_if_fired((*self.caller.core.signals(), stop))
             check_blocks()
             if isinstance(self.sessions, Pool):
-                seat = await interruptible(partial(self.sessions.take, opener, self.lifetime, name), stop)
-                lease, reused = seat.lease, seat.reused
+                use = await interruptible(partial(self.sessions.take, opener, self.lifetime, party), stop)
+                lease, reused = use.lease, use.reused
             else:
-                seat, lease, reused = None, self.sessions, False
+                use, lease, reused = None, self.sessions, False
             asked = None
             try:
                 asked, left = ask(lease), timeout and max(timeout - (now() - began), 0.001)
-                asked.seat = seat
+                asked.use = use
                 result = await enclosed(partial(interruptible, partial(send, asked, left), stop))
                 token = result.token if isinstance(result, Tenure) else 0
                 observation.end("granted", token=token)  # here, where an interruption still undoes the grant
@@ -141,9 +143,8 @@ class Source:
             except BaseException as error:
                 if asked is not None:
                     asked.drop()
-                    asked.leave_seat(clean=isinstance(error, WaitTimeout | Deadlock))
-                elif seat is not None:
-                    seat.leave(clean=True)
+                if use is not None:
+                    use.end(error)
                 revoked = isinstance(error, SessionLost) and error.reason != "SESSION_EXPIRED"
                 # NOT_OWNER means that the session's user was deleted.
                 revoked |= isinstance(error, Error) and error.reason == "NOT_OWNER"
@@ -175,7 +176,6 @@ class Tenure(Fenced, Block):
         self._returns = itertools.count()
         self._running = Running(ask.lease.supervisor, grant, self.lost._signal)
         grant.release = ask.release_call(grant.key)
-        grant.ended.subscribe(self._free_line)
         self._raised: BaseException | None = None
         self._observe()
 
@@ -188,10 +188,6 @@ class Tenure(Fenced, Block):
     @property
     def _observation(self) -> Observation:
         return self._running.observation
-
-    def _free_line(self) -> None:
-        if not self._ask.line.leaving:  # otherwise the release does it
-            self._ask.line.leave()
 
     @property
     def name(self) -> str:
@@ -286,7 +282,8 @@ class Tenure(Fenced, Block):
             self._recover()
 
         if work := self._work_left():
-            self._left = self._ask.line.leaving = True
+            self._left = True
+            self._ask.hold_back()
             self._core.tasks.spawn(release())
         return bool(work)
 
@@ -314,27 +311,27 @@ class Tenure(Fenced, Block):
             return False
         grant, ask = self._grant, self._ask
         self._running.stop()
-        ask.line.leaving = True
+        ask.hold_back()
         if not (grant.alive() and grant.ended.fire(_released(grant.key))):
             self._overdue = now() >= ask.lease.until
-            ask.line.leave()
+            ask.settled.fire()
             if ask.lease.alive() and not next(self._returns):
                 self._core.tasks.spawn(self._release_lost())
-            await self._return_session(clean=False)
+            await self._return_session()
             raise_if_fired([grant.ended])
         return True
 
     async def _release_lost(self) -> None:
-        """Keeps the seat until the release has a response."""
+        """Keeps the session until the release has a response."""
         await self._ask.release_lost(self._grant.key)
-        self._ask.leave_seat(clean=False)
+        self._ask.leave_session()
 
     async def _release(self, done: bool = False) -> None:
         """Sends the release, unless a transaction has `done` it."""
         key, ask = self._grant.key, self._ask
         try:
             if done:
-                ask.line.leave()
+                ask.settled.fire()
             else:
                 send = partial(ask.release, *ask.release_call(key), self._source.caller.deadline())
                 hurry = OutcomeUnknown(
@@ -342,19 +339,19 @@ class Tenure(Fenced, Block):
                 )
                 await cut_short(send, open_blocks(), hurry)
         except Error as error:
-            await self._return_session(clean=False)
+            await self._return_session()
             if isinstance(error, Lost):
                 raise key.loss(error, error.reason) from None
             raise
         except BaseException:
             self._recover()
             raise
-        await self._return_session(clean=True)
+        await self._return_session()
 
-    async def _return_session(self, clean: bool) -> None:
+    async def _return_session(self) -> None:
         await self._running.finish()
         if not next(self._returns):
-            self._ask.leave_seat(clean)
+            self._ask.leave_session()
 
     def _recover(self) -> None:
         """Ends it at any step at which an exception has interrupted its entry or exit. It does not block."""
@@ -362,13 +359,14 @@ class Tenure(Fenced, Block):
         async def release() -> None:
             if not self._running.finished.fired:
                 await self._ask.release_quietly(self._grant.key)
-            await self._return_session(clean=False)
+            await self._return_session()
 
         notice_fork()
         if self._outlasts_its_code():
             return
         next(self._releases)
-        self._left = self._ask.line.leaving = True
+        self._left = True
+        self._ask.hold_back()
         self._running.stop()
         self._grant.ended.fire(_released(self._grant.key))
         self._report_end()

@@ -54,8 +54,9 @@ class Hold(Tenure):
 
 
 class _LockAsk(Ask[Req, Res]):
-    def __init__(self, lease: Lease, lock: "Lock", line: object) -> None:
-        super().__init__(lease, f"lock {lock.name!r}", line)
+    def __init__(self, lease: Lease, lock: "Lock") -> None:
+        party = lock.name if self.exclusive and not lock._source.separate else None
+        super().__init__(lease, f"lock {lock.name!r}", party)
         self.lock = lock
         self.kind = lock._kind
 
@@ -66,17 +67,11 @@ class _LockAsk(Ask[Req, Res]):
 class _Exclusive(_LockAsk[api.AcquireMutexRequest, api.AcquireMutexResponse]):
     method = api.ACQUIRE_MUTEX
 
-    def __init__(self, lease: Lease, lock: "Lock") -> None:
-        super().__init__(lease, lock, ("mutex", lock.name))
-
     def request(self, wait: dict[str, Any]) -> api.AcquireMutexRequest:
         return cast(api.AcquireMutexRequest, {"name": self.lock.name, **self.common(wait)})
 
     def keys(self, response: api.AcquireMutexResponse) -> list[Key]:
         return [Key("KIND_MUTEX", self.lock.name, number(response, "token"))]
-
-    async def cancel(self) -> None:
-        await self.call(api.CANCEL_ACQUIRE, {"name": self.lock.name, "leaseId": self.lease.id})
 
     def release_call(self, key: Key) -> tuple[Unary[Any, Any], dict[str, Any]]:
         return api.RELEASE_MUTEX, {"name": key.name, "token": key.token}
@@ -86,22 +81,14 @@ class _Shared(_LockAsk[api.AcquireLocksRequest, api.AcquireLocksResponse]):
     method = api.ACQUIRE_LOCKS
     exclusive = False
 
-    def __init__(self, lease: Lease, lock: "Lock") -> None:
-        self.number = next(lease.asks)
-        super().__init__(lease, lock, self.number)
-
     def request(self, wait: dict[str, Any]) -> api.AcquireLocksRequest:
         part = {"name": self.lock.name, "units": 1, "room": self.lock._slots or 0}
-        return cast(api.AcquireLocksRequest, {"parts": [part], "ask": self.number, **self.common(wait)})
+        ask = {} if self.lock._source.separate else {"ask": next(self.lease.asks)}
+        return cast(api.AcquireLocksRequest, {"parts": [part], **ask, **self.common(wait)})
 
     def keys(self, response: api.AcquireLocksResponse) -> list[Key]:
         slot = response.get("slots", [0])[0]
         return [Key("KIND_MUTEX", self.lock.name, number(response, "token"), slot=slot)]
-
-    async def cancel(self) -> None:
-        await self.call(
-            api.CANCEL_LOCKS, {"names": [self.lock.name], "leaseId": self.lease.id, "ask": self.number}
-        )
 
     def release_call(self, key: Key) -> tuple[Unary[Any, Any], dict[str, Any]]:
         return api.RELEASE_LOCKS, {"holds": [key.reference()]}
@@ -156,7 +143,7 @@ class Reusable(Generic[H]):
 
 
 def lock_options(source: Source, lock_delay: Seconds, purpose: str) -> dict[str, Any]:
-    options: dict[str, Any] = {}
+    options: dict[str, Any] = {"separate": True} if source.separate else {}
     if lock_delay:
         options["lockDelay"] = to_duration(lock_delay, "lock_delay")
     if purpose:
@@ -211,7 +198,7 @@ class Lock(Reusable[Hold]):
     async def _acquire(self) -> Hold:
         wait = self._source.caller.core.telemetry.observe("conclave.lock.wait", self.name, self._kind)
         return await self._source.acquire(
-            Hold, ("mutex", self.name), lambda lease: self._ask(lease, self), self._timeout, self._stop, wait
+            Hold, lambda lease: self._ask(lease, self), self._timeout, self._stop, wait
         )
 
     @blocking

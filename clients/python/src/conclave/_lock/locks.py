@@ -28,13 +28,12 @@ class _AskAll(Ask[api.AcquireLocksRequest, api.AcquireLocksResponse]):
     kind = "locks"
 
     def __init__(self, locks: "Locks", lease: Lease) -> None:
-        self._number = next(lease.asks)
         self._locks = locks
         self._keys: list[Key] = []
-        super().__init__(lease, f"locks {', '.join(map(repr, locks.names))}", self._number)
+        super().__init__(lease, f"locks {', '.join(map(repr, locks.names))}")
 
     def request(self, wait: dict[str, Any]) -> api.AcquireLocksRequest:
-        request = {"parts": [{"name": name} for name in self._locks.names], "ask": self._number}
+        request = {"parts": [{"name": name} for name in self._locks.names]}
         return cast(api.AcquireLocksRequest, request | lock_request(self.lease, self._locks._options, wait))
 
     def keys(self, response: api.AcquireLocksResponse) -> list[Key]:
@@ -53,10 +52,6 @@ class _AskAll(Ask[api.AcquireLocksRequest, api.AcquireLocksResponse]):
             other.ended.subscribe(partial(_pass_on, other, first))
             first.ended.subscribe(partial(_pass_on, first, other))
         return response, self.granted
-
-    async def cancel(self) -> None:
-        request = {"names": list(self._locks.names), "leaseId": self.lease.id, "ask": self._number}
-        await self.call(api.CANCEL_LOCKS, request)
 
     def release_call(self, key: Key) -> tuple[Unary[Any, Any], dict[str, Any]]:
         return api.RELEASE_LOCKS, {"holds": [each.reference() for each in self._keys]}
@@ -111,11 +106,8 @@ class Locks(Reusable[Hold]):
         return await self._acquire()
 
     async def _acquire(self) -> Hold:
-        names = frozenset(("mutex", name) for name in self.names)
         wait = self._source.caller.core.telemetry.observe("conclave.lock.wait", self.names[0], "locks")
-        return await self._source.acquire(
-            Hold, names, partial(_AskAll, self), self._timeout, self._stop, wait
-        )
+        return await self._source.acquire(Hold, partial(_AskAll, self), self._timeout, self._stop, wait)
 
     def __repr__(self) -> str:
         return f"<Locks {', '.join(map(repr, self.names))}>"

@@ -166,7 +166,7 @@ class _Member:
                 request = api.YieldPartitionsRequest(name=self._name, leaseId=lease.id, partitions=surplus)
                 await self._call(api.YIELD_PARTITIONS, request)
                 continue
-            (version,) = await lease.admit([key], sent, resent=False)
+            (version,) = await lease.admit([key], sent)
             owned = sum(number(r, "last") - number(r, "first") + 1 for r in member.get("partitions", []))
             if not owned:
                 await until((version.ended, *signals))
@@ -212,7 +212,7 @@ class _Member:
                 share.lost._signal.fire(version.ended.error)
                 with interrupted_by(grant.ended):
                     sent = now()
-                    (version,) = await self._lease.admit([(await self._read())[1]], sent, resent=False)
+                    (version,) = await self._lease.admit([(await self._read())[1]], sent)
         except Error as error:
             reported = isinstance(error, Lost | Closed) and not error.info
             grant.ended.fire(error if reported else grant.key.loss(error))

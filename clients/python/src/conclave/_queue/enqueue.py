@@ -5,6 +5,7 @@ from contextlib import contextmanager
 from typing import TypedDict
 
 from .. import api
+from .._grant.running import in_handler
 from .._observer import Telemetry
 from .._values import (
     Body,
@@ -78,6 +79,11 @@ def job_request(
     if check_seconds("job_timeout", job_timeout):
         request["timeout"] = to_duration(job_timeout)
     return request
+
+
+def marked(request: api.EnqueueRequest) -> api.EnqueueRequest:
+    """Marks a handler's job, so that a backlog can drain at a limit that stops new jobs."""
+    return request | {"continuing": True} if in_handler() else request
 
 
 def check_hook(hook: JobHeaders | None) -> JobHeaders | None:

@@ -8,6 +8,7 @@ from .._keys.kv import Fence, Guards
 from .._rpc.call import Caller
 from .._values import encode, number
 from ..errors import Error, OutcomeUnknown
+from .enqueue import marked
 from .follow import state_name
 
 _MAX_OPERATIONS = 128
@@ -32,6 +33,7 @@ class PartlyEnqueued(OutcomeUnknown):
 
 async def send(caller: Caller, requests: Sequence[api.EnqueueRequest], guard: Guards) -> list[Enqueued]:
     """Adds jobs in one commit."""
+    requests = [marked(request) for request in requests]
     if (fence := Fence(guard)).guards or len(requests) > 1:
         txn = api.TxnRequest(guards=fence.guards, success=[{"enqueue": request} for request in requests])
         responses = [each["enqueue"] for each in (await fence.call(caller, api.TXN, txn))["responses"]]

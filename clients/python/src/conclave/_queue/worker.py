@@ -2,7 +2,7 @@
 
 import math
 import os
-from collections.abc import Callable, Hashable
+from collections.abc import Callable
 from functools import partial
 from typing import Any
 
@@ -37,8 +37,8 @@ _MIN_ABANDONED = 10
 class _JobWait(Wait[Req, Res]):
     """A request that claims jobs."""
 
-    def __init__(self, lease: Lease, queue: str, line: Hashable) -> None:
-        super().__init__(lease, f"jobs of queue {queue!r}", line)
+    def __init__(self, lease: Lease, queue: str) -> None:
+        super().__init__(lease, f"jobs of queue {queue!r}", queue if self.method is api.CLAIM_JOBS else None)
         self.queue = queue
 
     def jobs(self, response: Res) -> list[api.ClaimedJob]:
@@ -48,19 +48,12 @@ class _JobWait(Wait[Req, Res]):
         jobs = self.jobs(response)
         return [Key("KIND_CLAIM", self.queue, number(job, "receipt"), number(job, "jobId")) for job in jobs]
 
-    async def give_back(self, key: Key) -> None:
-        job = {"queue": key.name, "jobId": key.job, "receipt": key.token}
-        await self.call(api.NACK_JOB, {**job, "notFailed": True, "reason": "the worker had stopped waiting"})
-
 
 class _Claim(_JobWait[api.ClaimJobsRequest, api.ClaimJobsResponse]):
     method = api.CLAIM_JOBS
 
     def jobs(self, response: api.ClaimJobsResponse) -> list[api.ClaimedJob]:
         return response.get("jobs", [])
-
-    async def cancel(self) -> None:
-        await self.call(api.CANCEL_CLAIM, {"queue": self.queue, "leaseId": self.lease.id})
 
 
 class _AckAndClaim(_JobWait[api.TxnRequest, api.TxnResponse]):
@@ -196,7 +189,7 @@ class Worker:
         # A claim's time counts from the request, so the request must not wait long.
         wait = 0 if self._until_idle else min(self._claim_for / 3, _MAX_WAIT)
         request = self._request(lease, free) | {"wait": to_duration(wait), "allowEmpty": True}
-        claim = _Claim(lease, self._queue, ("queue", self._queue))
+        claim = _Claim(lease, self._queue)
         settled = Signal()
         # Revoking the session would cost a job in transit an attempt.
         lease.core.delay_close(settled, in_this_thread=True)
@@ -226,7 +219,6 @@ class Worker:
         }
 
     def _runs(self, claim: _JobWait[Any, Res], response: Res, grants: list[Grant]) -> list[Run]:
-        claim.line.leave()
         granted = zip(grants, claim.jobs(response), strict=True)
         return [self.run_type(claim, grant, job, self._claim_for) for grant, job in granted]
 
@@ -238,7 +230,7 @@ class Worker:
     ) -> Claimed | None:
         if not self.may_claim():
             return None
-        both = _AckAndClaim(lease, self._queue, object())  # no cancellation can hit it
+        both = _AckAndClaim(lease, self._queue)
         ops: list[api.TxnOp] = [{"ackJob": ack} for ack in acks]
         if free or ahead:
             ops.append({"claimJobs": (claim := self._request(lease, free + ahead))})

@@ -12,7 +12,7 @@ from .. import api
 from .._grant.grants import Expiring
 from .._grant.owned import Block, Loss
 from .._lease.lease import Lease
-from .._lease.pool import Pool, Seat
+from .._lease.pool import Pool, Use
 from .._rpc.call import Call, Caller, call
 from .._rpc.core import REVOKE_TIMEOUT
 from .._runtime.clock import Backoff
@@ -62,13 +62,13 @@ class Registration(Block):
         self._instance = instance
         self._name = f"instance {instance['id']!r} of service {instance['service']!r}"
         self._former: list[int] = []  # sessions that may still own the instance, oldest first
-        self._seat: Seat | None = None  # until the first registration
-        self._standby: Seat | None = None  # while it waits for the ID
+        self._use: Use | None = None  # until the first registration
+        self._standby: Use | None = None  # while it waits for the ID
         self._background = background
 
     async def _start(self, check: Callable[[], object] | None, every: float) -> None:
         if not self._background:
-            self._seat = await self._register()
+            self._use = await self._register()
         self._stopped = self._core.tasks.spawn(self._keep())
         if check is not None:
             self._core.tasks.spawn(
@@ -77,7 +77,7 @@ class Registration(Block):
 
     @property
     def _lease(self) -> Lease | None:
-        return self._seat.lease if self._seat else None
+        return self._use.lease if self._use else None
 
     @asynccontextmanager
     async def _exclusively(self) -> AsyncIterator[None]:
@@ -217,11 +217,12 @@ class Registration(Block):
         request: api.UpdateInstanceRequest = {**change, **self._address(lease.id)}
         self._instance = (await self._caller(api.UPDATE_INSTANCE, request))["instance"]
 
-    async def _register(self) -> Seat:
-        seat, self._standby = self._standby, None
-        if seat is None or not seat.lease.alive():
-            seat = await self._take_seat()
-        lease = seat.lease
+    async def _register(self) -> Use:
+        use, self._standby = self._standby, None
+        if use is None or not use.lease.alive():
+            name = self._instance["service"], self._instance["id"]
+            use = await self._pool.take(self._caller, self._lifetime, name)
+        lease = use.lease
         instance: api.Instance = self._instance | {"leaseId": lease.id, "card": self._caller.core.card}
         instance |= {"createRevision": 0, "modRevision": 0}
         if not instance.get("weight"):
@@ -240,29 +241,27 @@ class Registration(Block):
                 del self._former[1:-_MAX_FAILED]  # the first session is the last known owner
             elif self._background:
                 self._former.clear()
-                self._standby = seat
+                self._standby = use
                 pending.close()
                 raise
             if isinstance(error, Error):
                 lease.end_if_gone(error)
-            await until((self._core.tasks.spawn(self._withdraw(seat, pending)),), REVOKE_TIMEOUT)
-            if seat.reused and isinstance(error, Error) and error.reason in _SESSION_GONE:
+            await until((self._core.tasks.spawn(self._withdraw(use, pending, error)),), REVOKE_TIMEOUT)
+            if use.reused and isinstance(error, Error) and error.reason in _SESSION_GONE:
                 return await self._register()
             raise
         pending.close()
         self._instance = registered["instance"]
         self._former = [lease.id]
-        return seat
+        return use
 
-    async def _take_seat(self) -> Seat:
-        name = self._instance["service"], self._instance["id"]
-        return await self._pool.take(self._caller, self._lifetime, name)
-
-    async def _withdraw(self, seat: Seat, pending: _Registering | None = None) -> None:
-        """Removes the instance from a session, also if it results from a `pending` request."""
-        lease, clean = seat.lease, False
+    async def _withdraw(
+        self, use: Use, pending: _Registering | None = None, cause: BaseException | None = None
+    ) -> None:
+        """Removes the instance from a session, also if it results from a failed, `pending` request."""
+        lease = use.lease
         try:
-            if seat.take_over():
+            if use.take_over():
                 await lease.close()
                 return
             with interrupted_by(lease.ended):
@@ -271,13 +270,12 @@ class Registration(Block):
                 if pending is None or pending.succeeded:
                     with suppress(NotFound, AlreadyExists, Lost):  # it is gone, or another session has it
                         await call(self._core, api.DEREGISTER_INSTANCE, self._address(lease.id), math.inf)
-            clean = pending is None
         except Error as error:  # the other instances then move to a new session
             lease.abandon(f"{self._name} could not be deregistered: {error}")
         finally:
             if pending is not None:
                 pending.close()
-            seat.leave(clean)
+            use.end(cause)
 
     async def _settle(self, pending: _Registering) -> None:
         try:
@@ -290,8 +288,8 @@ class Registration(Block):
         ended, closing, backoff = self._life.ended, self._core.closing, Backoff()
         try:
             while not (ended.fired or closing.fired):
-                seat = self._standby or self._seat
-                if seat and seat.lease.alive() and await until((ended, seat.lease.ended), seat.lease.ttl / 3):
+                use = self._standby or self._use
+                if use and use.lease.alive() and await until((ended, use.lease.ended), use.lease.ttl / 3):
                     continue
                 try:
                     with interrupted_by(ended, closing):
@@ -300,7 +298,7 @@ class Registration(Block):
                     backoff.failures = 0
                 except Error as error:
                     if self._standby is not None:
-                        if self._standby is not seat:
+                        if self._standby is not use:
                             log.info("waiting for another process to give up %s", self._name)
                     elif not (ended.fired or closing.fired):
                         rejected = isinstance(error, InvalidArgument | Unauthenticated)
@@ -309,13 +307,13 @@ class Registration(Block):
                         await until((ended, closing), _REJECTED_PAUSE if rejected else backoff.next())
         finally:
             ended.fire(closing.error or Lost(f"{self._name} can no longer be kept registered"))
-            for seat in filter(None, (self._seat, self._standby)):
+            for use in filter(None, (self._use, self._standby)):
                 if not closing.fired:  # otherwise the client revokes the session
-                    await self._withdraw(seat)
+                    await self._withdraw(use)
 
     async def _refresh(self) -> None:
         if (lease := self._lease) is None or not lease.alive():
-            self._seat = await self._register()
+            self._use = await self._register()
             log.info("%s is registered", self._name)
             return
         try:

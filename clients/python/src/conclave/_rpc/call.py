@@ -12,7 +12,7 @@ from .._runtime.log import log
 from .._runtime.signal import Signal, raise_if_fired
 from .._runtime.steps import blocking, until
 from .._settings.isolation import check_isolation
-from .._transport.connect import Interrupted, NoResponse
+from .._transport.connect import Interrupted, NoDescriptor, NoResponse, not_upgraded
 from .._values import encode
 from ..errors import (
     Error,
@@ -30,9 +30,12 @@ from .nodes import Node
 from .retry import ATTEMPT_TIMEOUT, BEFORE_LOOKUP, Retry, had_no_effect, is_transient
 
 _DENIED = (Unauthenticated, PermissionDenied)
+_NO_OUTCOME = ("INTERNAL", "STALE_REQUEST", "TICKET_NOT_FOUND")
+"""The rejections that do not say what has become of a request."""
 _ENDS = {
     method.name
     for method in (
+        api.CANCEL_REQUEST,
         api.RELEASE_MUTEX,
         api.RELEASE_LOCKS,
         api.RESIGN,
@@ -65,13 +68,18 @@ class Call(Generic[Req, Res]):
         self._wait = wait
         self._message = dict(cast(Mapping[str, Any], request))
         self._body = b""
-        # Over plain HTTP, requests queue by age. A release and a wait for a grant begin at the front.
-        self._rank = 0 if method.name in _ENDS or (wait and method is not api.WAIT_JOB) else now()
+        self._harmless = method.read_only or method is api.CANCEL_REQUEST  # a repeat changes nothing
+        self._repeatable = self._harmless or method.request_id
         self._ids: RequestIDs | None = None
         if method.request_id and "requestId" not in self._message:
             self._ids = core.wait_ids if wait else core.ids
             if method.name == api.GRANT_LEASE.name:  # a restored checkpoint has its original's IDs and PID
                 self._ids = RequestIDs()
+
+    @property
+    def id(self) -> api.RequestId:
+        """The ID with which it was sent."""
+        return cast(api.RequestId, self._message["requestId"])
 
     def close(self) -> None:
         self._end_id()
@@ -133,16 +141,20 @@ class Call(Generic[Req, Res]):
                 retry.deadline = -math.inf  # a retry could apply it twice
             if self._wait and now() - began > 1:
                 retry.reset()
-            yielded = isinstance(failure, Interrupted) and failure.sent
-            routine = left.fired or yielded or now() - began > _RESEND_WAIT - 1
+            resumed = isinstance(failure, Interrupted) and failure.sent
+            routine = left.fired or resumed or now() - began > _RESEND_WAIT - 1
             if self._wait and routine and now() < retry.deadline:
                 log.debug("resuming %s", self._method.name)
             else:
                 await retry.failed(node, failure, signals)
 
     def _rejected(self, error: Error) -> Error:
+        if error.reason == "UNIMPLEMENTED" and self._method is api.CANCEL_REQUEST:
+            return not_upgraded("CancelRequest")
+        if isinstance(error, NoDescriptor):  # it was not sent, which says nothing about earlier attempts
+            return error
         if not isinstance(error, _DENIED):
-            self.in_doubt = self.in_doubt and error.reason in ("INTERNAL", "STALE_REQUEST")
+            self.in_doubt = self.in_doubt and error.reason in _NO_OUTCOME
         elif self.in_doubt and not self._wait:  # the node has not looked up the earlier attempt's outcome
             return OutcomeUnknown(f"the request may or may not have taken effect; its retry failed: {error}")
         return error
@@ -150,7 +162,7 @@ class Call(Generic[Req, Res]):
     async def _attempt(self, node: Node, retry: Retry, signals: tuple[Signal, ...]) -> Res:
         if self._wait:
             deadline = min(retry.deadline, now() + min(self._wait + ATTEMPT_TIMEOUT, _RESEND_WAIT))
-        elif self._method.read_only or self._method.request_id:
+        elif self._repeatable:
             deadline = retry.attempt_deadline()
         else:
             deadline = retry.deadline
@@ -163,19 +175,24 @@ class Call(Generic[Req, Res]):
         vital, waits = renewing.get(), self._wait > 0
         link = node.renewals if vital else node.calls
         # Only a request that can be resent risks the end of a shared connection. A renewal tries both.
-        shared = (method.read_only or method.request_id) and not (vital and self.sends % 2)
+        shared = self._repeatable and not (vital and self.sends % 2)
         self.sends += 1
-        self.in_doubt = not method.read_only  # stays set after a KeyboardInterrupt
+        self.in_doubt = not self._harmless  # stays set after a KeyboardInterrupt
         try:
             response, leader = await link.post(
-                method.name, self._body, token, deadline, signals, waits=waits, shared=shared, rank=self._rank
+                method.name,
+                self._body,
+                token,
+                deadline,
+                signals,
+                waits=waits,
+                shared=shared,
+                urgent=method.name in _ENDS,
             )
         except Error as error:
-            if isinstance(error, Interrupted) and error.sent:
-                self._rank = now()  # it has had its turn
             # A wait may have joined the queue before the node failed or the token was revoked.
             # A node that denies the permission has removed it from there.
-            queued = not isinstance(error, NoResponse | PermissionDenied)
+            queued = not isinstance(error, NoResponse | NoDescriptor | PermissionDenied)
             queued = now() - began > 1 if isinstance(error, Unauthenticated) else queued
             queued = queued and error.reason not in BEFORE_LOOKUP  # these errors precede the wait queue
             if isinstance(error, Unauthenticated) and self._core.config.id_token_file:

@@ -112,8 +112,8 @@ class Core:
     def _new_node(self, endpoint: Endpoint) -> Node:
         tls, leases = self.config.tls, self.leases
         return Node(
-            Link(Transport(endpoint, tls), self.threads, self._tasks, _MAX_CALLS, lambda: False),
-            Link(Transport(endpoint, tls), self.threads, self.keepers, _MAX_RENEWALS, lambda: bool(leases)),
+            Link(Transport(endpoint, tls), self.threads, _MAX_CALLS, lambda: False),
+            Link(Transport(endpoint, tls), self.threads, _MAX_RENEWALS, lambda: bool(leases)),
         )
 
     def signals(self) -> tuple[Signal, ...]:

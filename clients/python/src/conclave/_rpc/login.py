@@ -64,13 +64,6 @@ def _keep_renewing(reference: "weakref.ref[Login]", closed: Signal) -> None:
         wait_any((closed,), min(pause, _MAX_RENEWAL_PAUSE))
 
 
-def _fresh_token(reference: "weakref.ref[Login]") -> str:
-    if (login := reference()) is None:
-        return ""
-    login.renew_early(login._nodes.current[0])
-    return login.token
-
-
 class Login:
     def __init__(self, config: Config, nodes: Nodes, threads: Threads, closed: Signal) -> None:
         self._config = config
@@ -87,8 +80,6 @@ class Login:
         self._lifetime = 0.0
         self._failures = 0  # of background logins in a row
         self._renewer = Signal()  # fires when its thread starts
-        for node in nodes.all:
-            node.calls.use_tokens(partial(_fresh_token, weakref.ref(self)))
 
     @property
     def token(self) -> str:

@@ -37,8 +37,17 @@ class Nodes:
     def fail_over(self, failed: Node) -> None:
         """Moves to the next node, unless another call has already done so."""
         failed.failed_at = now()
-        if failed in self.all:  # otherwise it belongs to the parent of a fork
+        if len(self.all) > 1 and failed in self.all:  # a foreign node belongs to the parent of a fork
             self._move(failed, self.all[(self.all.index(failed) + 1) % len(self.all)])
+
+    def reconnect(self, silent: Node, left: Signal) -> None:
+        """Like `fail_over`, but also leaves the connections of the only endpoint, unless `left` has fired.
+
+        One endpoint can stand for several nodes.
+        """
+        self.fail_over(silent)
+        if not left.fired:
+            self._move(silent, silent)
 
     def follow(self, node: Node, leader_urls: str) -> None:
         """Moves to the leader if it is a configured endpoint that has not failed recently."""
@@ -47,17 +56,18 @@ class Nodes:
         for leader in self.all:
             if leader.url in leader_urls.split(",") and now() - leader.failed_at > _AVOID_FAILED:
                 self._followed_at = now()
-                self._move(node, leader)
+                if leader is not node:
+                    self._move(node, leader)
                 return
 
     def _move(self, source: Node, target: Node) -> None:
         moved = (target, Signal())
         with self._lock:  # makes no call, so no signal handler or garbage collection runs under the lock
             node, left = self.current
-            if node is not source or target is source:
+            if node is not source:
                 return
             self.current = moved
         log.debug("moving from %s to %s", source.url, target.url)
-        left.fire()
-        source.calls.leave()
+        source.calls.leave()  # first, so that no wait returns to those connections
         source.renewals.transport.close_idle()  # the pipeline stays, as descriptors may run out
+        left.fire()

@@ -56,7 +56,6 @@ class Feed(Generic[Req, Res]):
         self._on_break = on_break
         self._reader: Responses | None = None
         self._started = False
-        self._rank = 0.0  # over plain HTTP, the end of its last turn
         self._node, self._left = core.nodes.current
 
     async def read(self, deadline: float = math.inf, *extra: Signal) -> Res | None:
@@ -86,8 +85,6 @@ class Feed(Generic[Req, Res]):
 
     async def _recover(self, error: Error, retry: Retry, signals: tuple[Signal, ...]) -> None:
         established = not self.is_first
-        if established and isinstance(error, Interrupted):
-            self._rank = now()
         if established and not self._resumes:
             raise error
         revoked = established and error.reason == "UNAUTHENTICATED"  # the next attempt logs in
@@ -115,13 +112,7 @@ class Feed(Generic[Req, Res]):
         async def start(token: str) -> Any:
             self.close()
             self._reader, first = await self._node.calls.open(
-                self._method.name,
-                [encode(request)],
-                token,
-                deadline,
-                signals,
-                resumable=self._resumes,
-                rank=self._rank,
+                self._method.name, [encode(request)], token, deadline, signals, resumable=self._resumes
             )
             return first  # a node rejects a token in place of this response
 

@@ -2,7 +2,9 @@
 
 import json
 import math
+import re
 import ssl
+import threading
 import weakref
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager, suppress
@@ -12,11 +14,23 @@ from .._runtime.clock import now
 from .._runtime.os_signals import raised_by_handler
 from .._runtime.signal import Signal
 from .._settings.config import Endpoint
-from ..errors import Error, InvalidArgument, NotUpgraded, Unauthenticated, Unavailable, _class_for
+from ..errors import (
+    Error,
+    InvalidArgument,
+    LimitExceeded,
+    NotUpgraded,
+    Unauthenticated,
+    Unavailable,
+    _class_for,
+)
 from .http import Connection
 
+LONGEST_SILENCE = 10.0
+"""How long a wait over plain HTTP goes without a response. Proxies count a longer one as a failure."""
 _MAX_IDLE = 20
 _MAX_IDLE_SECONDS = 60.0
+_MAX_CONNECTING = 8
+"""How many waits and streams connect at once. The TLS handshakes of all of them would starve the renewals."""
 _END_OF_STREAM = 2
 _PIPELINE = "/conclave.v1.PipelineService/Pipeline"
 _UPGRADE = "Connection: Upgrade\r\nUpgrade: conclave-pipeline-json\r\n"
@@ -64,6 +78,16 @@ class NotUpgradable(NoResponse):
     """When a pipeline is worth another try."""
 
 
+class NoThread(NoResponse):
+    """No thread can start, as in an atexit function of some versions of Python."""
+
+
+class NoDescriptor(LimitExceeded):
+    """Waits and streams over plain HTTP have all the descriptors that they may have."""
+
+    reason = "TOO_MANY"
+
+
 class ConnectionLimit(Unavailable):
     """A node is overloaded, but others may not be."""
 
@@ -74,14 +98,19 @@ def no_response(message: str, *, sent: bool = False, misconfigured: bool = False
     return error
 
 
+def not_upgraded(what: str) -> NotUpgraded:
+    return NotUpgraded(f"a node does not know {what}; upgrade the cluster, and finalize the upgrade")
+
+
 class Transport:
-    """Sends requests to one node. It takes no locks: appending to and popping from a list are atomic."""
+    """Sends requests to one node. Its pool takes no lock: appending to and popping from a list are atomic."""
 
     def __init__(self, endpoint: Endpoint, tls: Callable[[], ssl.SSLContext] | None) -> None:
         self.endpoint = endpoint
         self.url = endpoint.url
         self._tls = tls
         self._idle: list[Connection] = []
+        self._connecting = threading.Semaphore(_MAX_CONNECTING)
         self._closed = False
 
     def post(
@@ -91,17 +120,18 @@ class Transport:
         token: str,
         deadline: float,
         signals: Iterable[Signal],
-        limit: bool = True,
-        connected: Callable[[], object] | None = None,
+        limit: float | None = None,
+        waits: bool = False,
     ) -> tuple[Any, str]:
-        """Returns the response and the leader's URLs. With `limit`, the node gets the deadline too."""
+        """Returns the response and the leader's URLs. The node gives up at `limit`, or at the deadline."""
         headers = _headers("application/json", token)
-        if limit:
-            headers += f"Connect-Timeout-Ms: {timeout_ms(deadline)}\r\n"
         connection = self._take()
         try:
             with using(connection, signals):
-                _connect_first(connection, deadline, connected)
+                if waits:
+                    self._connect_paced(connection, deadline)
+                if (limit := limit or deadline) < math.inf:
+                    headers += f"Connect-Timeout-Ms: {timeout_ms(limit)}\r\n"
                 status, received = connection.request(f"/conclave.v1.{name}", headers, body, deadline)
                 data = connection.read_all(deadline)
         finally:
@@ -112,18 +142,12 @@ class Transport:
         return message, received.get("conclave-leader", "")
 
     def open(
-        self,
-        name: str,
-        body: bytes,
-        token: str,
-        deadline: float,
-        signals: Iterable[Signal],
-        connected: Callable[[], object] | None = None,
+        self, name: str, body: bytes, token: str, deadline: float, signals: Iterable[Signal]
     ) -> "Reader":
         connection = self._take()
         try:
             with using(connection, signals):
-                _connect_first(connection, deadline, connected)
+                self._connect_paced(connection, deadline)
             return open_stream(connection, name, body, token, deadline, signals)
         except BaseException:
             connection.close()
@@ -161,6 +185,16 @@ class Transport:
         if status in (429, 502, 503, 504):  # a proxy may only have lost its node
             refusal.pause = 1
         raise refusal
+
+    def _connect_paced(self, connection: Connection, deadline: float) -> None:
+        if connection.is_new:
+            deadline = min(deadline, now() + LONGEST_SILENCE)
+            if not self._connecting.acquire(timeout=max(deadline - now(), 0)):
+                raise Interrupted(f"{self.url}: too many connections are being opened")
+            try:
+                connection.connect(deadline)
+            finally:
+                self._connecting.release()
 
     def _take(self) -> Connection:
         while connection := self._pop():
@@ -250,14 +284,6 @@ def open_stream(
     return Reader(connection)
 
 
-def _connect_first(connection: Connection, deadline: float, connected: Callable[[], object] | None) -> None:
-    """Tells a caller that wants to know when the handshakes are over."""
-    if connected is not None:
-        if connection.is_new:
-            connection.connect(deadline)
-        connected()
-
-
 def envelope(message: bytes) -> bytes:
     return b"\0" + len(message).to_bytes(4) + message
 
@@ -333,6 +359,8 @@ def _rejection(endpoint: Endpoint, status: int, failure: dict[str, Any] | None, 
         if isinstance(detail, dict) and detail.get("type") == "conclave.v1.ErrorInfo":
             info = detail.get("debug", {})
             if reason := str(info.get("reason", "")).removeprefix("ERROR_REASON_"):
+                if field := re.search(r'^the body is not .* unknown field "(separate|continuing)"', message):
+                    return not_upgraded(f"the field {field[1]}")
                 at_limit = reason == "OVERLOADED" and code == "unavailable"
                 error_type = ConnectionLimit if at_limit else _class_for(reason)
                 return error_type(message + _ADVICE.get(reason, ""), reason, info)

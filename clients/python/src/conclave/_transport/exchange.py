@@ -36,29 +36,16 @@ def end_inherited_exchanges() -> None:
 class Exchange:
     """The caller and the carrier share it. Like Signal, it takes no lock."""
 
-    __slots__ = (
-        "body",
-        "canceled",
-        "deadline",
-        "delayed",
-        "ended",
-        "id",
-        "leader",
-        "name",
-        "response",
-        "sent",
-    )
+    __slots__ = ("body", "canceled", "deadline", "ended", "id", "leader", "name", "response", "sent")
 
     def __init__(self, name: str, body: bytes, deadline: float) -> None:
         self.name = name
         self.body = body
         self.deadline = deadline
-        """When the node may give up; infinite for a wait or a stream."""
+        """When the node may give up; infinite for a pipelined wait or a stream."""
         self.id = 0
         self.sent = False
         self.canceled = False
-        self.delayed = False
-        """Whether it has queued for so long that a timeout is not the node's fault."""
         self.response: Any = None
         self.leader = ""
         self.ended = Signal()

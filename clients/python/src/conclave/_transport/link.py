@@ -1,56 +1,48 @@
-"""Chooses the connection for an attempt at one node.
-
-A few blocking calls use plain HTTP in their own threads, which is fastest for a lone call. All others share
-a pipeline, or else a limited number of plain connections.
-"""
+"""Chooses the connection for an attempt at one node: a pipeline, or else plain HTTP."""
 
 import math
-import os
+import sys
 from collections.abc import Callable
 from typing import Any
 
 from .._runtime.clock import now
-from .._runtime.scheduler import Scheduler
 from .._runtime.signal import Signal
 from .._runtime.steps import suspends, until
 from .._runtime.threads import Threads
-from .connect import Interrupted, NoResponse, NotUpgradable, Transport, envelope, no_response
+from .connect import (
+    Interrupted,
+    NoDescriptor,
+    NoResponse,
+    NoThread,
+    NotUpgradable,
+    Transport,
+    envelope,
+    no_response,
+)
 from .exchange import Carrier, Exchange, StreamExchange
 from .pipeline import Pipeline
 from .plain import PlainCarrier
 
-_MAX_DIRECT = 4
-"""While fewer calls are open, a thread sends its own over plain HTTP, which saves it two switches."""
-_MAX_WAITS = 128
 _MAX_SHARED_BYTES = 256 << 10
+_PLAIN_SERVICES = ("ClusterService/", "InspectService/", "PlacementService/", "UpgradeService/")
+"""A node that has stepped aside takes no pipeline, but serves calls of these."""
 _ABORT_TIMEOUT = 0.2
-
-
-def _wait_limit() -> int:
-    """Leaves most descriptors to the application."""
-    descriptors = os.sysconf("SC_OPEN_MAX") if hasattr(os, "sysconf") else -1
-    return _MAX_WAITS if descriptors < 0 else min(max(descriptors // 8, 8), _MAX_WAITS)
 
 
 class Link:
     def __init__(
-        self, transport: Transport, threads: Threads, tasks: Scheduler, width: int, wanted: Callable[[], bool]
+        self, transport: Transport, threads: Threads, width: int, wanted: Callable[[], bool]
     ) -> None:
         """`width` limits the calls over plain HTTP. While it is `wanted`, an idle pipeline stays open."""
         self.transport = transport
         self._threads = threads
         self._wanted = wanted
-        self._posts: tuple[set[object], set[object]] = set(), set()  # the open calls and waits
-        self._calls = PlainCarrier(transport, threads, tasks, width)
-        self._waits = PlainCarrier(transport, threads, tasks, _wait_limit(), paced=True)
+        self._plain = PlainCarrier(transport, threads, width)
         self._pipelines: dict[str, Pipeline] = {}  # by token, because a login applies to a connection
         self._token = ""
         self._plain_until = -math.inf
+        self._declined = True  # False while upgrades only fail, which passes
         self._closed = False
-
-    def use_tokens(self, fresh_token: Callable[[], str]) -> None:
-        """Sets the source of the token for a request that has queued."""
-        self._calls.fresh_token = self._waits.fresh_token = fresh_token
 
     async def post(
         self,
@@ -62,54 +54,50 @@ class Link:
         *,
         waits: bool = False,
         shared: bool = True,
-        rank: float = 0,
+        urgent: bool = False,
     ) -> tuple[Any, str]:
-        """Returns the response and the leader's URLs. `rank` orders the requests that await a connection."""
-        others, key = self._posts[waits], object()
+        """Returns the response and the leader's URLs. An `urgent` call is the next to get a connection."""
+        blocks = not suspends.get()
         # On a thread of the client, the caller is a finalizer, which may have interrupted the pipeline.
-        direct = not suspends.get() and (len(others) < _MAX_DIRECT or self._threads.is_current())
+        shared = shared and not (blocks and self._threads.is_current())
+        shared = shared and len(body) <= _MAX_SHARED_BYTES and not name.startswith(_PLAIN_SERVICES)
         try:
-            others.add(key)
-            if direct:
-                return self.transport.post(name, body, token, deadline, signals, not waits)
-            return await self._post_queued(name, body, token, deadline, signals, waits, shared, rank)
-        finally:
-            others.discard(key)
+            while not sys.is_finalizing():  # no other thread runs then
+                pipeline = self._pipelines.get(token) if shared else None
+                if shared and (pipeline is None or not pipeline.carries(name)):
+                    pipeline = await self._pipeline_for(name, token, deadline, signals)
+                exchange = Exchange(name, body, math.inf if waits else deadline)
+                try:
+                    if pipeline:
+                        pipeline.submit(exchange)
+                    elif waits:
+                        self._start_plain(exchange, token, deadline)
+                    else:
+                        self._plain.enqueue(exchange, token, urgent)
+                    await until((exchange.ended, *signals), deadline - now())
+                finally:
+                    if not exchange.ended.fired:
+                        (pipeline or self._plain).cancel(exchange)
+                if exchange.response is not None:
+                    return exchange.response, exchange.leader
+                if not (pipeline or exchange.ended.fired):
+                    if not exchange.sent:
+                        raise Interrupted(f"{self.transport.url}: all connections are in use")
+                    await until(
+                        (exchange.ended,), _ABORT_TIMEOUT
+                    )  # only its thread knows whether it has left
+                if not isinstance(error := exchange.ended.error, NotUpgradable):
+                    raise error or _unanswered(self.transport.url, exchange.sent, deadline)
+        except NoThread:
+            if waits or not blocks:
+                raise
+        return self.transport.post(name, body, token, deadline, signals)
 
-    async def _post_queued(
-        self,
-        name: str,
-        body: bytes,
-        token: str,
-        deadline: float,
-        signals: tuple[Signal, ...],
-        waits: bool,
-        shared: bool,
-        rank: float,
-    ) -> tuple[Any, str]:
-        while True:
-            pipeline = self._pipelines.get(token)
-            if not shared or len(body) > _MAX_SHARED_BYTES:
-                pipeline = None
-            elif pipeline is None or not pipeline.carries(name):
-                pipeline = await self._pipeline_for(name, token, deadline, signals)
-            exchange = Exchange(name, body, math.inf if waits else deadline)
-            plain = self._waits if waits else self._calls
-            try:
-                if pipeline:
-                    pipeline.submit(exchange)
-                else:
-                    plain.submit(exchange, token, deadline, waits, rank)
-                await until((exchange.ended, *signals), deadline - now())
-            finally:
-                if not exchange.ended.fired:
-                    (pipeline or plain).cancel(exchange)
-            if exchange.response is not None:
-                return exchange.response, exchange.leader
-            if exchange.sent and not (pipeline or exchange.ended.fired):
-                await until((exchange.ended,), _ABORT_TIMEOUT)  # only its thread knows whether it has left
-            if not isinstance(error := exchange.ended.error, NotUpgradable):
-                raise error or _unanswered(self.transport.url, exchange.sent, deadline, exchange.delayed)
+    def _start_plain(self, exchange: Exchange, token: str, deadline: float) -> None:
+        try:
+            self._plain.start(exchange, token, deadline)
+        except NoDescriptor as error:
+            raise error if self._declined else Interrupted(str(error)) from None
 
     async def open(
         self,
@@ -120,19 +108,18 @@ class Link:
         signals: tuple[Signal, ...],
         *,
         resumable: bool = False,
-        rank: float = 0,
     ) -> tuple["Responses", Any]:
         """Opens a stream, and reads its first message. Only a stream that can resume shares a connection."""
         while True:
             pipeline = await self._pipeline_for(name, token, deadline, signals) if resumable else None
             body = requests[0] if pipeline else b"".join(map(envelope, requests))
             exchange = StreamExchange(name, body, math.inf)
-            responses = Responses(exchange, pipeline or self._waits, self.transport.url)
+            responses = Responses(exchange, pipeline or self._plain, self.transport.url)
             try:
                 if pipeline:
                     pipeline.submit(exchange)
                 else:
-                    self._waits.submit(exchange, token, deadline, resumable, rank)
+                    self._start_plain(exchange, token, deadline)
                 return responses, await responses.read(signals, deadline)
             except NotUpgradable:
                 continue
@@ -155,12 +142,12 @@ class Link:
             try:
                 self._threads.spawn(pipeline.run)
             except RuntimeError as error:
-                raise no_response(f"cannot start a thread: {error}") from None
+                raise NoThread(f"cannot start a thread: {error}") from None
         return pipeline
 
     def _forget(self, pipeline: Pipeline) -> None:
         if isinstance(refusal := pipeline.ended.error, NotUpgradable):
-            self._plain_until = now() + refusal.pause
+            self._plain_until, self._declined = now() + refusal.pause, refusal.pause == NotUpgradable.pause
         if self._pipelines.get(pipeline.token) is pipeline:
             self._pipelines.pop(pipeline.token, None)
 
@@ -172,7 +159,7 @@ class Link:
         if not pipeline.opened.fired:
             await until((pipeline.opened, *signals), deadline - now())
         if not pipeline.opened.fired or any(signal.fired for signal in signals):
-            raise _unanswered(self.transport.url, False, deadline, False)
+            raise _unanswered(self.transport.url, False, deadline)
         if isinstance(error := pipeline.opened.error, NotUpgradable) or name in pipeline.unsupported:
             return None
         if error is not None:
@@ -188,7 +175,7 @@ class Link:
     def close(self) -> None:
         """Later calls use plain HTTP, and keep no connection."""
         self._closed = True
-        self._waits.close()
+        self._plain.close()
         self.transport.close()
         self.leave()
 
@@ -217,7 +204,7 @@ class Responses:
                 return None
             if not arrived.fired:
                 self.close()
-                raise _unanswered(self._url, exchange.sent, deadline, exchange.delayed)
+                raise _unanswered(self._url, exchange.sent, deadline)
         message, cost = messages.popleft()
         self._carrier.consume(exchange, cost)
         return message
@@ -228,11 +215,7 @@ class Responses:
     __del__ = close
 
 
-def _unanswered(url: str, sent: bool, deadline: float, delayed: bool) -> NoResponse:
-    if delayed:
-        busy = Interrupted(f"{url}: all connections are in use")
-        busy.sent = sent
-        return busy
+def _unanswered(url: str, sent: bool, deadline: float) -> NoResponse:
     timed_out = now() >= deadline
     error = no_response(f"{url}: {'timed out' if timed_out else 'the request was interrupted'}", sent=sent)
     error.timed_out = timed_out
