@@ -2,8 +2,9 @@ import { afterStart, createError, hasReason, LostError } from "./errors.js";
 import { BarrierService, OnLoss } from "./gen/conclave/v1/barrier_pb.js";
 import { Lost_Kind } from "./gen/conclave/v1/types_pb.js";
 import { acquire, isGone } from "./lease/acquire.js";
-import type { Grant } from "./lease/grants.js";
+import { describeGrant, type Grant } from "./lease/grants.js";
 import type { Leases } from "./lease/leases.js";
+import type { Use } from "./lease/pool.js";
 import { inSharedSession, Wait } from "./lease/wait.js";
 import { concludeBlock } from "./lock.js";
 import { checkOptions, knownOptions } from "./options.js";
@@ -51,26 +52,24 @@ export class Round extends Possession {
     checkMs("timeoutMs", options.timeoutMs ?? 1, 1);
     this.check();
     if (this.#party.done) throw invalid(`this party is already leaving barrier "${this.name}"`);
-    const { lease, grant, line } = this.#init;
-    const request = { name: this.name, leaseId: lease.id };
-    using wait = new Wait(`leaving ${line}`, options);
+    const { lease, grant } = this.#init;
+    const what = describeGrant(grant.key);
+    using wait = new Wait(`leaving ${what}`, options);
     this.#party.done = true;
     let left = false;
     grant.acking++; // the end of the round is no loss
     try {
       await acquire(lease, {
         method: method.leaveBarrier,
-        request: { ...request, round: this.token, ...wait.begin() },
-        line: `${line} (leaving)`,
+        request: { name: this.name, leaseId: lease.id, round: this.token, ...wait.begin() },
+        what,
         signal: wait.signal,
-        cancel: () => lease.call(method.cancelBarrier, request),
-        keys: () => [],
-        giveBack: async () => {},
+        blocks: true,
       });
       left = true;
     } catch (error) {
       if (!isGone(error) && !hasReason(error, "WAIT_CANCELED")) throw error;
-      grant.end(createError("BROKEN", `${line} was broken before all parties had left`, { cause: error }));
+      grant.end(createError("BROKEN", `${what} was broken before all parties had left`, { cause: error }));
       throw grant.lifetime.reason;
     } finally {
       grant.endAck(left);
@@ -116,22 +115,23 @@ export class Barrier {
     checkOptions("barrier.enter", options, knownOptions.enter);
     checkMs("timeoutMs", options.timeoutMs ?? 1, 1);
     const { name } = this;
-    const line = `barrier "${name}"`;
-    using wait = new Wait(line, options);
-    return await inSharedSession(this.#leases, options, { name: line }, wait, async (seat) => {
-      const { lease } = seat;
-      const party = { name, leaseId: lease.id };
+    const what = `barrier "${name}"`;
+    using wait = new Wait(what, options);
+    const enter = async (use: Use): Promise<Round> => {
+      const { lease } = use;
+      const rules = { parties: this.#parties, onLoss: this.#onLoss };
       using _renewals = lease.keeper.renewEarly(); // the round may wait for a renewal (guarantee W8)
       const { grants } = await acquire(lease, {
         method: method.enterBarrier,
-        request: { ...party, parties: this.#parties, onLoss: this.#onLoss, card: lease.card, ...wait.begin() },
-        line,
+        request: { name, leaseId: lease.id, ...rules, card: lease.card, ...wait.begin() },
+        what,
+        bySession: true,
         signal: wait.signal,
-        cancel: () => lease.call(method.cancelBarrier, party),
+        blocks: true,
         keys: ({ round }) => [{ kind: Lost_Kind.BARRIER, name, token: round }],
-        giveBack: ({ token }) => lease.call(method.leaveBarrier, { ...party, round: token, lost: true }),
       });
-      return new Round({ lease, grant: grants[0] as Grant, line, seat, kind: "barrier" });
-    });
+      return new Round({ lease, grant: grants[0] as Grant, bySession: true, use, kind: "barrier" });
+    };
+    return await inSharedSession(this.#leases, options, wait, enter, what);
   }
 }

@@ -83,9 +83,9 @@ export class Conclave implements AsyncDisposable {
 
   async #lock(name: string, options: ClientLockOptions): Promise<Hold> {
     const request = toRequest(name, options);
-    using wait = new Wait(request.name, options);
+    using wait = new Wait(request.what, options);
     return await observeWait(this.#rpc, request, wait, () =>
-      inSharedSession(this.#leases, options, request, wait, (seat) => takeLock(seat.lease, request, wait, seat)),
+      inSharedSession(this.#leases, options, wait, (use) => takeLock(use.lease, request, wait, use)),
     );
   }
 
@@ -104,9 +104,9 @@ export class Conclave implements AsyncDisposable {
   async locks(names: readonly string[], options: LocksOptions = {}): Promise<Holds> {
     checkOptions("locks", options, knownOptions.locks);
     const request = toRequestForAll(names, options);
-    using wait = new Wait(request.name, options);
+    using wait = new Wait(request.what, options);
     return await observeWait(this.#rpc, request, wait, () =>
-      inSharedSession(this.#leases, options, request, wait, (seat) => takeLocks(seat, request, wait)),
+      inSharedSession(this.#leases, options, wait, (use) => takeLocks(use, request, wait)),
     );
   }
 

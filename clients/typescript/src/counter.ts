@@ -78,24 +78,21 @@ export class Counter {
   async wait(target: number | bigint, options: CounterWaitOptions = {}): Promise<bigint> {
     checkOptions("counter.wait", options, knownOptions.call);
     const atLeast = toInt64("the target", target);
-    const line = `the value ${atLeast} of counter "${this.name}"`;
-    using wait = new Wait(line, {
+    const what = `the value ${atLeast} of counter "${this.name}"`;
+    using wait = new Wait(what, {
       ...callOptions(options),
       timeoutMs: options.timeoutMs === 0 ? 1 : options.timeoutMs,
     });
-    return await inSharedSession(this.#leases, {}, { name: line }, wait, async (seat) => {
-      const { lease } = seat;
-      const request = { name: this.name, atLeast, leaseId: lease.id };
+    return await inSharedSession(this.#leases, {}, wait, async (use) => {
+      const { lease } = use;
       const { response } = await acquire(lease, {
         method: method.awaitCounter,
-        request: { ...request, card: lease.card, ...wait.begin() },
-        line,
+        request: { name: this.name, atLeast, leaseId: lease.id, card: lease.card, separate: true, ...wait.begin() },
+        what,
         signal: wait.signal,
-        cancel: () => lease.call(method.cancelAwait, request),
-        keys: () => [],
-        giveBack: async () => {},
+        blocks: true,
       });
-      void seat.leave();
+      use.end();
       return response.value;
     });
   }

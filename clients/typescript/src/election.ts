@@ -6,7 +6,7 @@ import { Lost_Kind } from "./gen/conclave/v1/types_pb.js";
 import { acquire, isGone } from "./lease/acquire.js";
 import type { Ending } from "./lease/block.js";
 import { inEnclosedBackground, WaitScope } from "./lease/enclosing.js";
-import type { Grant, GrantKey } from "./lease/grants.js";
+import type { Grant } from "./lease/grants.js";
 import type { Leases } from "./lease/leases.js";
 import { inSharedSession, Wait } from "./lease/wait.js";
 import { checkOptions, knownOptions } from "./options.js";
@@ -183,24 +183,22 @@ export class Election {
 
   async #campaign(options: CampaignOptions, stop: AbortSignal | undefined): Promise<Term> {
     const { name } = this;
-    const line = `the leadership of "${name}"`;
+    const what = `the leadership of "${name}"`;
     const value = toValue(options.value ?? "");
-    using wait = new Wait(line, options);
-    return await inSharedSession(this.#leases, options, { name: line }, wait, async (seat) => {
-      const { lease } = seat;
-      const leaseId = lease.id;
-      const resign = ({ token }: GrantKey): Promise<unknown> => lease.call(method.resign, { name, term: token });
-      const { grants } = await acquire(lease, {
+    using wait = new Wait(what, options);
+    return await inSharedSession(this.#leases, options, wait, async (use) => {
+      const { lease } = use;
+      const { priority } = options;
+      const { grants, response } = await acquire(lease, {
         method: method.campaign,
-        request: { name, leaseId, value, priority: options.priority, card: lease.card, ...wait.begin() },
-        line,
+        request: { name, leaseId: lease.id, value, priority, card: lease.card, separate: true, ...wait.begin() },
+        what,
         signal: wait.signal,
-        cancel: wait.blocks ? () => lease.call(method.cancelCampaign, { name, leaseId }) : undefined,
+        blocks: wait.blocks,
         keys: ({ term }) => [{ kind: Lost_Kind.ELECTION, name, token: term }],
-        giveBack: resign,
       });
-      const grant = grants[0] as Grant;
-      return new Term({ lease, grant, line, kind: "term", seat, release: () => resign(grant.key) }, stop);
+      const release = (): Promise<unknown> => lease.call(method.resign, { name, term: response.term });
+      return new Term({ lease, grant: grants[0] as Grant, kind: "term", use, release }, stop);
     });
   }
 }

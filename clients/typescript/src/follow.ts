@@ -5,6 +5,7 @@ import { createError, hasReason, isTransient, messageOf } from "./errors.js";
 import { JobOutcome, JobService, ResultLoss, type WaitJobResponse } from "./gen/conclave/v1/job_pb.js";
 import { type Job as JobMessage, JobState } from "./gen/conclave/v1/queue_pb.js";
 import { checkOptions } from "./options.js";
+import { NoDescriptorError } from "./rpc/quota.js";
 import type { Rpc } from "./rpc/rpc.js";
 import { pause, Scope } from "./util/abort.js";
 import { checkMs, checkName, toInt64 } from "./util/arguments.js";
@@ -195,7 +196,7 @@ export async function waitForJob(
       if (response.jobId) request = { queue: job.queue, jobId: response.jobId, expect: false };
       limitMs = maxWaitMs;
     } catch (error) {
-      if (signal.aborted || !isTransient(error)) throw error;
+      if (signal.aborted || !isTransient(error) || error instanceof NoDescriptorError) throw error;
       cause = `, or its end could not be read: ${messageOf(error)}`;
       rpc.log.debug(`waiting for a job of "${job.queue}" failed: ${messageOf(error)}`);
       using stop = new Scope(signal, rpc.closing);

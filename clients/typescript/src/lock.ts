@@ -9,7 +9,7 @@ import { isLost } from "./lease/confirm.js";
 import type { Grant, GrantKey } from "./lease/grants.js";
 import type { Lease } from "./lease/lease.js";
 import { wasClosed } from "./lease/leases.js";
-import type { Seat, Use } from "./lease/seats.js";
+import type { Use } from "./lease/pool.js";
 import type { Wait } from "./lease/wait.js";
 import type { Rpc } from "./rpc/rpc.js";
 import { type Fence, Possession, Tenure, type TenureInit } from "./tenure.js";
@@ -84,17 +84,18 @@ const enclosing = new AsyncLocalStorage<{ rpc: Rpc; hold: Hold | Holds }[]>();
 /** How many kept holds a request can list. */
 const maxKept = 64;
 
-/** Identifies a request to CancelLocks. */
+/** Numbers the requests for shared holds in sessions that the application names. */
 let lastAsk = 0n;
 
 /** A valid request for a lock. */
-interface LockRequest extends Use {
-  line: string;
+interface LockRequest {
+  /** Its subject, such as `lock "orders"`. */
+  what: string;
   kind: "lock" | "semaphore" | "locks";
   /** The name of the lock, or the first of several. */
   mutex: string;
   options: LockOptions;
-  ask: bigint;
+  shared?: boolean;
 }
 
 export function toRequest(mutex: string, options: LockOptions): LockRequest {
@@ -102,20 +103,15 @@ export function toRequest(mutex: string, options: LockOptions): LockRequest {
   if (options.slots !== undefined) checkCount("slots", options.slots);
   if (options.shared && options.slots !== undefined) throw invalid("set either shared or slots, not both");
   const shared = Boolean(options.shared) || options.slots !== undefined;
-  const ask = shared ? ++lastAsk : 0n;
-  const name = `lock "${mutex}"`;
   const kind = options.slots === undefined ? "lock" : "semaphore";
-  return { mutex, kind, options, ask, shared, name, line: shared ? `${name} (request ${ask})` : name };
+  return { mutex, kind, options, shared, what: `lock "${mutex}"` };
 }
 
 export function toRequestForAll(given: readonly string[], options: LockOptions): LockRequest & { mutexes: string[] } {
   const mutexes = Array.isArray(given) ? [...new Set(given.map((name) => checkName("the name of a lock", name)))] : [];
   const [mutex] = mutexes;
   if (mutex === undefined) throw invalid("the names must be a list of at least one lock");
-  const ask = ++lastAsk;
-  const name = `locks ${mutexes.map((each) => `"${each}"`).join(", ")}`;
-  const others = mutexes.map((each) => `lock "${each}"`);
-  return { mutex, mutexes, kind: "locks", options, ask, name, others, line: name };
+  return { mutex, mutexes, kind: "locks", options, what: `locks ${mutexes.map((each) => `"${each}"`).join(", ")}` };
 }
 
 /** Reports a request for locks to the observer. */
@@ -166,65 +162,56 @@ function fieldsOf(
   };
 }
 
+/** Without `use`, the application has named the session, which is then the holder. */
 export async function takeLock(
   lease: Lease,
-  { mutex: name, kind: observedAs, options, ask, shared, line }: LockRequest,
+  { mutex: name, kind: observedAs, options, shared, what }: LockRequest,
   wait: Wait,
-  seat?: Seat,
+  use?: Use,
 ): Promise<Hold> {
-  const leaseId = lease.id;
-  const request = fieldsOf(lease, options, wait);
-  const { signal, blocks } = wait;
+  const request = { ...fieldsOf(lease, options, wait), separate: use !== undefined };
+  const bySession = !use && !shared;
+  const common = { what, bySession, signal: wait.signal, blocks: wait.blocks };
   const { method } = MutexService;
   const kind = Lost_Kind.MUTEX;
   const hold = (grants: Grant[], release: (key: GrantKey) => Promise<unknown>): Hold => {
     const grant = grants[0] as Grant;
-    return new Hold({ lease, grant, line, kind: observedAs, shared, seat, release: () => release(grant.key) });
+    return new Hold({ lease, grant, bySession, kind: observedAs, shared, use, release: () => release(grant.key) });
   };
 
   if (!shared) {
-    const release = ({ token }: GrantKey): Promise<unknown> => lease.call(method.releaseMutex, { name, token });
     const { grants } = await acquire(lease, {
+      ...common,
       method: method.acquireMutex,
       request: { ...request, name },
-      line,
-      signal,
-      cancel: blocks ? () => lease.call(method.cancelAcquire, { name, leaseId }) : undefined,
       keys: ({ token }) => [{ kind, name, token }],
-      giveBack: release,
     });
-    return hold(grants, release);
+    return hold(grants, ({ token }) => lease.call(method.releaseMutex, { name, token }));
   }
 
-  const release = ({ token, slot }: GrantKey): Promise<unknown> =>
-    lease.call(method.releaseLocks, { holds: [{ name, token, slot }] });
   const { grants } = await acquire(lease, {
+    ...common,
     method: method.acquireLocks,
-    request: { ...request, ask, parts: [{ name, units: 1n, room: BigInt(options.slots ?? 0) }] },
-    line,
-    signal,
-    cancel: blocks ? () => lease.call(method.cancelLocks, { leaseId, ask, names: [name] }) : undefined,
+    request: { ...request, ask: use ? 0n : ++lastAsk, parts: [{ name, units: 1n, room: BigInt(options.slots ?? 0) }] },
     keys: ({ token, slots }) => [{ kind, name, token, slot: slots[0] }],
-    giveBack: release,
   });
-  return hold(grants, release);
+  return hold(grants, ({ token, slot }) => lease.call(method.releaseLocks, { holds: [{ name, token, slot }] }));
 }
 
 export async function takeLocks(
-  seat: Seat,
-  { mutexes: names, options, ask, line }: ReturnType<typeof toRequestForAll>,
+  use: Use,
+  { mutexes: names, options, what }: ReturnType<typeof toRequestForAll>,
   wait: Wait,
 ): Promise<Holds> {
-  const { lease } = seat;
+  const { lease } = use;
   const { method } = MutexService;
   const { grants } = await acquire(lease, {
     method: method.acquireLocks,
-    request: { ...fieldsOf(lease, options, wait), ask, parts: names.map((name) => ({ name })) },
-    line,
+    request: { ...fieldsOf(lease, options, wait), separate: true, parts: names.map((name) => ({ name })) },
+    what,
     signal: wait.signal,
-    cancel: wait.blocks ? () => lease.call(method.cancelLocks, { leaseId: lease.id, ask, names }) : undefined,
+    blocks: wait.blocks,
     keys: ({ token }) => names.map((name) => ({ kind: Lost_Kind.MUTEX, name, token })),
-    giveBack: ({ name, token }) => lease.call(method.releaseLocks, { holds: [{ name, token }] }),
   });
   for (const ended of grants) {
     onAbort(ended.lifetime, () => {
@@ -238,7 +225,7 @@ export async function takeLocks(
     const { lost } = await lease.call(method.releaseLocks, { holds });
     if (lost[0]) throw createError("NOT_HELD", `lock "${lost[0].name}" is not held`);
   };
-  return new Holds({ lease, grant, line, kind: "locks", seat, release }, names);
+  return new Holds({ lease, grant, kind: "locks", use, release }, names);
 }
 
 /** Releases several locks after the loss of one. Without a permission for that one, a release of all is denied. */

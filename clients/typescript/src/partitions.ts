@@ -168,12 +168,11 @@ class Membership {
     const { response, grants } = await acquire(this.#lease, {
       method: method.getGroup,
       request: { name, leaseId: this.#lease.id },
-      line: this.#line,
+      what: this.#line,
       signal,
-      cancel: undefined,
+      blocks: false,
       keys: ({ group }) =>
         group?.members.map(({ revision }) => ({ kind: Lost_Kind.PARTITIONS, name, token: revision })) ?? [],
-      giveBack: async () => {},
     });
     const [member, grant] = [response.group?.members[0], grants[0]];
     if (member && grant) return { member, grant };

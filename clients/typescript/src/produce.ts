@@ -6,6 +6,7 @@ import { KVService } from "./gen/conclave/v1/kv_pb.js";
 import { EnqueueRequestSchema, type EnqueueResponse, QueueService } from "./gen/conclave/v1/queue_pb.js";
 import { fitHeaders } from "./job-limits.js";
 import { toGuards, type WriteOptions } from "./keys.js";
+import { inHandler } from "./lease/enclosing.js";
 import { type JobHeaders, type JobRequest, type NewJob, toRequest } from "./new-job.js";
 import { callOptions, type Rpc } from "./rpc/rpc.js";
 import type { Observed, Telemetry } from "./telemetry.js";
@@ -80,6 +81,11 @@ export function sending<T>(
   return observe();
 }
 
+/** Marks a handler's job, so that a backlog can drain at a limit that stops new jobs. */
+export function marked(job: JobRequest): JobRequest {
+  return inHandler() ? { ...job, continuing: true } : job;
+}
+
 /** Adds jobs in one commit. */
 export async function send(rpc: Rpc, jobs: JobRequest[], options: WriteOptions): Promise<Enqueued[]> {
   const [guards, first = {}] = [toGuards(options), jobs[0]];
@@ -87,9 +93,9 @@ export async function send(rpc: Rpc, jobs: JobRequest[], options: WriteOptions):
     return state ? Object.defineProperty({ id, duplicate }, "state", { value: stateName(state) }) : { id, duplicate };
   };
   if (guards.length === 0 && jobs.length === 1) {
-    return [toEnqueued(await rpc.call(QueueService.method.enqueue, first, callOptions(options)))];
+    return [toEnqueued(await rpc.call(QueueService.method.enqueue, marked(first), callOptions(options)))];
   }
-  const success = jobs.map((value) => ({ op: { case: "enqueue" as const, value } }));
+  const success = jobs.map((job) => ({ op: { case: "enqueue" as const, value: marked(job) } }));
   const { responses } = await rpc.call(KVService.method.txn, { guards, success }, callOptions(options));
   return responses.map(({ response }) => toEnqueued(response.value as EnqueueResponse));
 }

@@ -9,7 +9,7 @@ import { type Check, keepChecked, toCheck } from "./health.js";
 import { giveUp } from "./lease/acquire.js";
 import type { Lease } from "./lease/lease.js";
 import type { Leases } from "./lease/leases.js";
-import type { Seat } from "./lease/seats.js";
+import type { Use } from "./lease/pool.js";
 import type { LeaseSettings } from "./lease/settings.js";
 import { checkOptions, knownOptions } from "./options.js";
 import { type CallOptions, callOptions } from "./rpc/rpc.js";
@@ -71,10 +71,10 @@ export class Registration implements AsyncDisposable {
   /** The last known state, which is registered again after an outage. */
   #instance: Instance;
   #revision = 0n;
-  /** Its place in the session of the last registration. */
-  #seat: Seat | undefined;
-  /** A place in a session that waits for another process to give up the ID. */
-  #standby: Seat | undefined;
+  /** Its use of the session of the last registration. */
+  #use: Use | undefined;
+  /** The use of a session that waits for another process to give up the ID. */
+  #standby: Use | undefined;
   /** Settles after the updates and health reports so far. They run in turn, so none overwrites a drain. */
   #turn: Promise<unknown> = Promise.resolve();
   /** The sessions that may own the instance, oldest first. */
@@ -114,7 +114,7 @@ export class Registration implements AsyncDisposable {
     try {
       if (!options.background) await registration.#register(callOptions(options));
     } catch (error) {
-      await registration.#standby?.leave();
+      registration.#standby?.end();
       registration.#scope[Symbol.dispose]();
       throw error;
     }
@@ -167,7 +167,7 @@ export class Registration implements AsyncDisposable {
   }
 
   get #lease(): Lease | undefined {
-    return this.#seat?.lease;
+    return this.#use?.lease;
   }
 
   get #description(): string {
@@ -206,18 +206,18 @@ export class Registration implements AsyncDisposable {
   async #register(options: CallOptions): Promise<void> {
     const standby = this.#standby;
     this.#standby = undefined;
-    void this.#seat?.leave(); // its session is lost
-    const register = (seat: Seat): Promise<ConclaveError | undefined> => this.#registerIn(seat, options);
-    if (!standby?.lease.alive) void standby?.leave();
+    this.#use?.end(); // its session is lost
+    const register = (use: Use): Promise<ConclaveError | undefined> => this.#registerIn(use, options);
+    if (!standby?.lease.alive) standby?.end();
     const taken = standby?.lease.alive
       ? await register(standby)
-      : await this.#leases.instances.use(this.#settings, { name: this.#description }, options, register);
+      : await this.#leases.instances.use(this.#settings, this.#description, options, register);
     if (taken) throw taken;
   }
 
-  /** If another process has the ID, it keeps the seat for the next attempt, and returns the rejection. */
-  async #registerIn(seat: Seat, options: CallOptions): Promise<ConclaveError | undefined> {
-    const { lease } = seat;
+  /** If another process has the ID, it keeps the session for the next attempt, and returns the rejection. */
+  async #registerIn(use: Use, options: CallOptions): Promise<ConclaveError | undefined> {
+    const { lease } = use;
     let listed = false;
     try {
       const { timeoutMs = lease.rpc.timeoutMs, signal } = options;
@@ -234,20 +234,20 @@ export class Registration implements AsyncDisposable {
           await lease.call(method.updateInstance, { ...request, status: toStatus(sent.status) }, { signal, timeoutMs });
         }
       }
-      this.#seat = seat;
+      this.#use = use;
       this.#former = [lease.id];
       return undefined;
     } catch (error) {
       if (hasReason(error, "INSTANCE_EXISTS")) {
         this.#former = [];
-        this.#standby = seat;
+        this.#standby = use;
         return error;
       }
       if (!this.#former.includes(lease.id)) this.#former.push(lease.id);
       if (this.#former.length > 1 + maxFailed) this.#former.splice(1, 1); // the first one is the last known owner
       const unknown = hasReason(error, "OUTCOME_UNKNOWN");
-      lease.tainted ||= hasReason(error, "NOT_OWNER");
-      await (listed || unknown ? this.#remove(seat, unknown ? error : undefined) : seat.leave());
+      if (listed || unknown) await this.#remove(use, unknown ? error : undefined);
+      else use.end(error);
       throw options.signal?.aborted ? options.signal.reason : error;
     }
   }
@@ -256,9 +256,9 @@ export class Registration implements AsyncDisposable {
    * Removes the instance, and leaves its session. If the instance may remain or be in transit, as after `doubt`, the
    * session is left to expire, and its other registrations move to a new one. It never rejects.
    */
-  async #remove(seat: Seat, doubt?: unknown): Promise<void> {
-    const { lease } = seat;
-    if ((lease.alive && seat.alone) || lease.rpc.closing.aborted) {
+  async #remove(use: Use, doubt?: unknown): Promise<void> {
+    const { lease } = use;
+    if ((lease.alive && use.alone) || lease.rpc.closing.aborted) {
       await this.#leases.discard(lease);
     } else if (lease.alive) {
       const request = { service: this.service, id: this.id, leaseId: lease.id };
@@ -267,7 +267,7 @@ export class Registration implements AsyncDisposable {
       });
       if (doubt) giveUp(lease, `${this.#description} could not be removed`, doubt);
     }
-    await seat.leave();
+    use.end();
   }
 
   async #update(lease: Lease, { status, weight, metadata }: InstanceUpdate, options: CallOptions): Promise<void> {
@@ -288,12 +288,12 @@ export class Registration implements AsyncDisposable {
         await this.#restored;
       }
     } catch (error) {
-      const state = this.#seat ? "is no longer registered" : "cannot be registered";
+      const state = this.#use ? "is no longer registered" : "cannot be registered";
       if (!scope.aborted) this.#leases.rpc.log.warn(`${this.#description} ${state}: ${messageOf(error)}`);
       scope.abort(error);
     }
-    if (this.#seat) await this.#remove(this.#seat);
-    await this.#standby?.leave();
+    if (this.#use) await this.#remove(this.#use);
+    this.#standby?.end();
   }
 
   /** Resolves when the session or the registration ends. It rejects if another client removes the instance. */

@@ -58,7 +58,7 @@ export class Session implements AsyncDisposable {
 
   async #lock(name: string, options: LockOptions): Promise<Hold> {
     const request = toRequest(name, options);
-    using wait = new Wait(request.name, options);
+    using wait = new Wait(request.what, options);
     return await observeWait(this.#lease.rpc, request, wait, () => takeLock(this.#lease, request, wait));
   }
 

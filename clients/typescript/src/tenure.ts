@@ -10,14 +10,14 @@ import {
   released,
 } from "./errors.js";
 import type { GuardSchema } from "./gen/conclave/v1/types_pb.js";
-import { isGone, occupy, releaseFailed } from "./lease/acquire.js";
+import { holdBack, isGone, releaseFailed } from "./lease/acquire.js";
 import { Block, type Ending } from "./lease/block.js";
 import { confirm } from "./lease/confirm.js";
 import { continueInside } from "./lease/enclosing.js";
 import { describeGrant, type Grant, type GrantKey } from "./lease/grants.js";
 import type { Lease } from "./lease/lease.js";
 import { wasClosed } from "./lease/leases.js";
-import type { Seat } from "./lease/seats.js";
+import type { Use } from "./lease/pool.js";
 import type { ObservedKind } from "./observer.js";
 import type { Observed } from "./telemetry.js";
 import { causedBy, onAbort, settles } from "./util/abort.js";
@@ -33,14 +33,15 @@ export interface Fence {
 export interface TenureInit {
   lease: Lease;
   grant: Grant;
-  line: string;
+  /** Whether the session is the holder, rather than the request. */
+  bySession?: boolean;
   kind: ObservedKind;
   /** Whether other holders may have the same token. */
   shared?: boolean;
   /** Sends the release. */
   release(): Promise<unknown>;
-  /** Its place in a shared session. */
-  seat?: Seat;
+  /** Keeps a shared session open. */
+  use?: Use;
 }
 
 /** Why a release has failed. It is `early` if the grant had ended before. */
@@ -64,15 +65,13 @@ export abstract class Possession implements AsyncDisposable {
   #failure: { error: unknown } | undefined;
 
   constructor(init: TenureInit) {
-    const { lease, grant, line } = init;
+    const { lease, grant } = init;
     if (grant.lifetime.aborted) void releaseLost(init);
     grant.lifetime.throwIfAborted();
     this.name = grant.key.name;
     this.token = grant.key.token;
     this.#init = init;
-    lease.lines.set(line, "held");
     onAbort(grant.lifetime, () => {
-      if (lease.lines.get(line) === "held") lease.lines.delete(line);
       if (!this.#block?.entered && !this.#releasing) this.#releaseIfDelayed();
       const { reason } = grant.lifetime;
       if (reason instanceof LostError) this.#observeLoss(reason);
@@ -197,32 +196,28 @@ export abstract class Possession implements AsyncDisposable {
     }
     this.#releasing = true;
     this.#block?.end();
-    this.#released = this.held ? this.#release(release).finally(() => this.#leaveSeat()) : this.#releaseEnded();
+    this.#released = this.held ? this.#release(release).finally(() => this.#init.use?.end()) : this.#releaseEnded();
     const unreleased = await this.#released;
     this.#observeEnd(unreleased?.early && unreleased.error);
     return unreleased;
   }
 
   async #release(release: TenureInit["release"]): Promise<Unreleased | undefined> {
-    const { lease, grant, line, seat } = this.#init;
+    const { lease, grant, bySession } = this.#init;
     const what = describeGrant(grant.key);
     try {
       // The application stops first, because the next holder may start before the response arrives.
       grant.end(released(`${what} was released`));
       const sent = release();
-      sent.catch((error) => {
-        lease.tainted = true;
-        // A shared session without other callers is revoked instead.
-        if (!seat?.alone) releaseFailed(lease, line, error);
-      });
-      if (!(await settles(occupy(lease, line, sent), lease.rpc.timeoutMs))) {
+      sent.catch((error) => releaseFailed(lease, what, error));
+      if (bySession) holdBack(lease, what, sent);
+      if (!(await settles(sent, lease.rpc.timeoutMs))) {
         const message = `releasing ${what} timed out; it is released when the cluster responds or the session ends`;
         throw createError("OUTCOME_UNKNOWN", message);
       }
       await sent;
       return undefined;
     } catch (error) {
-      lease.tainted = true;
       if (wasClosed(error)) return undefined; // closing the session releases it too
       if (!isGone(error))
         return { error: error instanceof ConclaveError ? named(what, error) : error, early: lease.displaced };
@@ -234,22 +229,19 @@ export abstract class Possession implements AsyncDisposable {
 
   async #releaseEnded(): Promise<Unreleased> {
     const { lease, grant } = this.#init;
-    lease.tainted = true;
-    void releaseLost(this.#init).then(() => this.#leaveSeat());
+    void releaseLost(this.#init).then(() => this.#init.use?.end());
     if (this.#block?.entered) this.#releaseIfDelayed();
     if (lease.blocks.size === 0) await lease.disposed; // the program may exit next
     return { error: grant.lifetime.reason, early: true };
   }
 
-  #leaveSeat(): void {
-    void this.#init.seat?.leave();
-  }
-
   /** Releases a grant of a closed session whose revocation waits for other blocks. */
   #releaseIfDelayed(): void {
-    const { lease, grant, line, release } = this.#init;
+    const { lease, grant, release } = this.#init;
     if (!wasClosed(grant.lifetime.reason) || lease.blocks.size === 0 || !lease.valid) return;
-    release().catch((error) => lease.rpc.log.debug(`${line} ends with its closed session: ${messageOf(error)}`));
+    release().catch((error) =>
+      lease.rpc.log.debug(`${describeGrant(grant.key)} ends with its closed session: ${messageOf(error)}`),
+    );
   }
 }
 
@@ -259,8 +251,9 @@ export abstract class Tenure extends Possession implements Fence {
 }
 
 /** Lets the successor of a broken grant start. Without this call, it does so after a TTL. */
-async function releaseLost({ lease, line, release }: TenureInit): Promise<void> {
-  if (lease.alive) await release().catch((error) => lease.rpc.log.debug(`${line} has ended: ${messageOf(error)}`));
+async function releaseLost({ lease, grant, release }: TenureInit): Promise<void> {
+  if (lease.alive)
+    await release().catch((error) => lease.rpc.log.debug(`${describeGrant(grant.key)} has ended: ${messageOf(error)}`));
 }
 
 async function dispose(this: Possession): Promise<void> {

@@ -13,7 +13,7 @@ import { Job, type JobClaim } from "./job.js";
 import { Entry, leaseOf, type SpanOptions, toGuards, toSpan, type WriteOptions } from "./keys.js";
 import type { NewJob } from "./new-job.js";
 import { checkOptions } from "./options.js";
-import { sending, type WithHeaders } from "./produce.js";
+import { marked, sending, type WithHeaders } from "./produce.js";
 import { callOptions, type Rpc } from "./rpc/rpc.js";
 import type { Session } from "./session.js";
 import { type Fence, Tenure } from "./tenure.js";
@@ -201,7 +201,7 @@ function toCompare(compare: Compare): MessageInitShape<typeof CompareSchema> {
 function toOperation(operation: Operation, withHeaders: WithHeaders): MessageInitShape<typeof TxnOpSchema> {
   if ("get" in operation) return { op: { case: "range", value: { span: toSpan(operation.get, operation) } } };
   if ("delete" in operation) return { op: { case: "delete", value: { span: toSpan(operation.delete, operation) } } };
-  if ("enqueue" in operation) return { op: { case: "enqueue", value: withHeaders(operation.enqueue) } };
+  if ("enqueue" in operation) return { op: { case: "enqueue", value: marked(withHeaders(operation.enqueue)) } };
   if (!("put" in operation)) throw invalid("an operation needs one of get, put, delete and enqueue");
   const key = checkName("the key", operation.put);
   return { op: { case: "put", value: { key, value: toValue(operation.value), leaseId: leaseOf(operation.session) } } };

@@ -41,8 +41,6 @@ const maxTurnPart = 0.1;
 const maxWaitMs = 240_000;
 /** Distinguishes this process from containers that have the same host name and PID. */
 const processId: string = randomBytes(6).toString("hex");
-/** Numbers the requests that no cancellation can hit, so that each has a wait queue of its own. */
-let acks = 0;
 
 export interface WorkOptions extends SessionOptions {
   /** The number of jobs that run at a time. Default: 1. */
@@ -191,18 +189,17 @@ export class Worker<T> {
   }
 
   async #claim(lease: Lease, max: number): Promise<void> {
-    const queue = this.#queue;
     const { claimMs } = this.#options;
     // A claim counts from its request, so a long wait would use up its time.
     const waitMs = Math.floor(Math.min(Math.max(claimMs / 3, 5000), claimMs / 2, maxWaitMs));
     const acquired = await acquire(lease, {
       method: method.claimJobs,
       request: { ...this.#request(lease, max), wait: durationFromMs(waitMs), allowEmpty: true },
-      line: `queue "${queue}"`,
+      what: `queue "${this.#queue}"`,
+      bySession: true,
       signal: this.#stop.signal,
-      cancel: () => lease.call(method.cancelClaim, { queue, leaseId: lease.id }),
+      blocks: true,
       keys: ({ jobs }) => this.#keys(jobs),
-      giveBack: (key) => giveBack(lease, key),
     });
     for (const claim of this.#claims(lease, acquired.response.jobs, acquired)) this.#start(claim);
   }
@@ -250,11 +247,11 @@ export class Worker<T> {
       const acquired = await acquire(lease, {
         method: KVService.method.txn,
         request: { success: free + ahead > 0 ? [...success, claim] : success },
-        line: `queue "${this.#queue}" (ack ${++acks})`,
+        what: `queue "${this.#queue}"`,
         signal: undefined,
-        cancel: undefined,
+        blocks: false,
+        persists: true,
         keys: (response) => this.#keys(claimedBy(response)?.jobs ?? []),
-        giveBack: (key) => giveBack(lease, key),
       });
       const claimed = claimedBy(acquired.response);
       if (!claimed) return true;
@@ -382,11 +379,7 @@ export class Worker<T> {
     const lease = this.#lease;
     if (!lease) return;
     // Revoking the lease first would cost the jobs an attempt, including those of a canceled request.
-    await Promise.all([reported, settles(Promise.all([...lease.lines.values()]), rpc.timeoutMs)]);
+    await Promise.all([reported, settles(Promise.all([...lease.endings.values()]), rpc.timeoutMs)]);
     await this.#leases.discard(lease);
   }
-}
-
-function giveBack(lease: Lease, { name, jobId, token }: GrantKey): Promise<unknown> {
-  return lease.call(method.nackJob, { queue: name, jobId, receipt: token, reason: stopped.reason, notFailed: true });
 }

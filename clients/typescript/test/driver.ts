@@ -167,6 +167,12 @@ function queueOf(name: string, parse: boolean | undefined): Queue<string> {
   return parse ? client.queue<string>(name) : client.queue(name, { format: "text" });
 }
 
+async function spawnJobs(): Promise<undefined> {
+  const next = client.queue("next");
+  await next.enqueue("");
+  await client.txn({ success: [{ enqueue: next.job("") }] });
+}
+
 const operations: Record<string, Operation> = {
   lock,
   enter: lock,
@@ -258,6 +264,7 @@ const operations: Record<string, Operation> = {
       (job) =>
         new Promise<Later | Bury | undefined>((resolve, reject) => {
           if (job.data === "fast") return resolve(undefined);
+          if (job.data === "spawns") return resolve(spawnJobs());
           const lose = (): void => {
             emit("lost", { job: job.id, ...describe(job.signal.reason) });
             reject(job.signal.reason);

@@ -6,6 +6,7 @@ import { type TestContext, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { AuthService } from "../src/gen/conclave/v1/auth_pb.js";
 import { LeaseService } from "../src/gen/conclave/v1/lease_pb.js";
+import { Rpc } from "../src/rpc/rpc.js";
 import { runProgram, TestNode, until } from "./fixture.js";
 
 const node = TestNode.forFile();
@@ -101,18 +102,18 @@ test("idle connections and sessions do not keep the process alive", async () => 
   assert.deepEqual(await runProgram(node, source), { code: 0, stdout: "true\n", stderr: "" });
 });
 
-test("without upgrades, connections are bounded and watches take turns", async (t) => {
+test("without upgrades, calls share few connections, and each watch has its own", async (t) => {
   const { endpoints, open } = await listen(t, httpProxy());
   await using c = node.connect({ endpoints, timeoutMs: 60_000 });
   await many(500, (index) => c.put(`plain/${index}`, "v"));
   assert(open.size <= 65, `${open.size} connections`);
-  const fromRevision = await c.put("turns", "1");
-  const watches = Array.from({ length: 600 }, () => c.watch("turns", { fromRevision }));
+  const fromRevision = await c.put("watched", "1");
+  const watches = Array.from({ length: 200 }, () => c.watch("watched", { fromRevision }));
   for (const value of ["1", "2"]) {
     for (const event of await Promise.all(watches.map((watch) => watch.next()))) {
       assert.equal(event.value?.entry?.value, value);
     }
-    await c.withLock("turns", () => c.put("turns", "2"));
+    await c.withLock("watched", () => c.put("watched", "2"));
   }
 });
 
@@ -162,12 +163,25 @@ test("watches stay on one connection when their token is revoked", async (t) => 
   assert(connections < 10, `${connections} connections`);
 });
 
-test("locks share sessions of up to 1,000 names", async () => {
+test("locks share one session, also beyond the grants that a renewal can check", async () => {
   await using c = node.connect();
   const ttlMs = 123_000;
   await many(1500, (index) => c.lock(`many/${index}`, { ttlMs }));
   const { leases } = await c.api(LeaseService).listLeases({});
-  assert.equal(leases.filter(({ ttl }) => ttl?.seconds === 123n).length, 2);
+  assert.equal(leases.filter(({ ttl }) => ttl?.seconds === 123n).length, 1);
+});
+
+test("a node that drops the field separate is reported as not upgraded", async () => {
+  await using c = node.connect();
+  const hold = await c.lock("old");
+  const { send } = Rpc.prototype;
+  using _old = { [Symbol.dispose]: () => void Object.assign(Rpc.prototype, { send }) };
+  Rpc.prototype.send = function (method, prepared, options) {
+    const message = { ...prepared.message, separate: false };
+    return send.call(this, method, { ...prepared, message }, options) as never;
+  };
+  for (const slots of [undefined, 2]) await assert.rejects(c.lock("old", { slots }), { reason: "NOT_UPGRADED" });
+  assert(hold.held);
 });
 
 test("tasks in shared sessions exclude each other, also if some give up", async () => {

@@ -15,6 +15,7 @@ export interface Owner {
 /** What a wait needs of a block. */
 export interface Enclosing {
   readonly open: boolean;
+  readonly isJob: boolean;
   readonly grant: Grant;
   readonly owner: Owner;
 }
@@ -23,6 +24,11 @@ const storage = new AsyncLocalStorage<Enclosing[]>();
 
 function openBlocks(): Enclosing[] {
   return storage.getStore()?.filter((block) => block.open) ?? [];
+}
+
+/** Reports whether the caller runs under a job's claim. */
+export function inHandler(): boolean {
+  return openBlocks().some((block) => block.isJob);
 }
 
 /** Runs code, and the asynchronous work that it starts, as part of a block. */

@@ -108,7 +108,7 @@ export class Keeper {
         await pause(delay, options);
       } else {
         report(`no response from ${node.url}`);
-        node.channels.renewals.replace(began + patienceMs / 2); // the attempt may have opened it
+        node.reconnect(began);
         endpoints.failOver(node);
       }
     }

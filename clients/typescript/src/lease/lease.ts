@@ -44,15 +44,10 @@ export class Lease {
   readonly grants = new Grants();
   /** The application's code that runs under its grants. */
   readonly blocks = new Set<Block>();
-  /**
-   * The wait queues in use. A promise is the cleanup of an earlier request, and must settle before the
-   * session joins that queue again.
-   */
-  readonly lines = new Map<string, "waiting" | "held" | Promise<void>>();
+  /** The open releases and cancellations of what the session itself holds or awaits, by their subject. */
+  readonly endings = new Map<string, Promise<void>>();
   /** Whether the loss stream is open. */
   listening = false;
-  /** Whether the server may keep a grant or a wait that the client has given up. It then takes no new callers. */
-  tainted = false;
   /** Aborts when the session ends for the application, and its renewals stop. */
   readonly lifetime = new Scope();
   /** Aborts when the lease is lost or is being revoked. After a close, open blocks delay that. */

@@ -11,7 +11,7 @@ import { Backoff } from "../util/backoff.js";
 import { stopWaitMs } from "./block.js";
 import { Stamp } from "./deadline.js";
 import { type Card, Lease } from "./lease.js";
-import { Seats } from "./seats.js";
+import { Pool } from "./pool.js";
 import { checkSettings, type LeaseSettings } from "./settings.js";
 
 /** How much too early a timer can fire. */
@@ -25,9 +25,9 @@ const handlerWaitMs = stopWaitMs - 500;
 export class Leases {
   readonly rpc: Rpc;
   /** For locks and terms. */
-  readonly holders: Seats = new Seats(this);
+  readonly holders: Pool = new Pool(this);
   /** Registrations give up a session whenever they are in doubt, so they share none with locks. */
-  readonly instances: Seats = new Seats(this);
+  readonly instances: Pool = new Pool(this);
   readonly #card: Card;
   readonly #releaseOnDisconnectMs: number | undefined;
   readonly #open = new Set<Lease>();

@@ -5,7 +5,7 @@ import type { Scope, Signal } from "../util/abort.js";
 import { checkMs, checkSignal } from "../util/arguments.js";
 import { WaitScope } from "./enclosing.js";
 import type { Leases } from "./leases.js";
-import type { Seat, Use } from "./seats.js";
+import type { Use } from "./pool.js";
 import type { LeaseSettings } from "./settings.js";
 
 /** The longest timeout that the server accepts for a wait. */
@@ -48,14 +48,14 @@ export class Wait implements Disposable {
   }
 }
 
-/** Calls `take` with a seat in a shared session. After a success, its result must leave the seat when it ends. */
+/** Calls `take` in a shared session. After a success, its result must end that use. For `party`, see `Pool.use`. */
 export function inSharedSession<T>(
   leases: Leases,
   options: Partial<LeaseSettings>,
-  use: Use,
   wait: Wait,
-  take: (seat: Seat) => Promise<T>,
+  take: (use: Use) => Promise<T>,
+  party?: string,
 ): Promise<T> {
   const timeoutMs = Math.min(leases.rpc.timeoutMs, wait.blocks ? Math.max(wait.leftMs, minOpenMs) : Infinity);
-  return leases.holders.use(leases.settings(options), use, { signal: wait.signal, timeoutMs }, take);
+  return leases.holders.use(leases.settings(options), party, { signal: wait.signal, timeoutMs }, take);
 }

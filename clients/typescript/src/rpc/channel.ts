@@ -19,6 +19,8 @@ export function trafficOf(method: DescMethod): Traffic {
 
 /** The pipelines to one node for one kind of traffic. Only the newest takes requests. */
 export class Channel {
+  /** False if the last upgrade has only failed, which passes. */
+  declined = true;
   readonly #connections: Connections;
   readonly #onRestored: (() => void) | undefined;
   readonly #open = new Set<Pipeline>();
@@ -48,7 +50,9 @@ export class Channel {
     onAbort(pipeline.closed, () => {
       const { reason } = pipeline.closed;
       this.#open.delete(pipeline);
-      if (reason instanceof NotUpgraded) this.#plainUntil = performance.now() + (reason.lasts ? declinedMs : failedMs);
+      if (!(reason instanceof NotUpgraded)) return;
+      this.declined = reason.lasts;
+      this.#plainUntil = performance.now() + (reason.lasts ? declinedMs : failedMs);
     });
     onAbort(pipeline.greeted, () => {
       if (this.#plainUntil === 0) return;
@@ -60,9 +64,9 @@ export class Channel {
     return pipeline;
   }
 
-  /** Gives later requests a new connection, because a request that began before `time` has had no response. */
-  replace(time: number): void {
-    if (this.#current && this.#current.openedAt <= time) this.#current.retire();
+  /** Gives later requests a new connection. */
+  replace(): void {
+    this.#current?.retire();
   }
 
   close(): void {

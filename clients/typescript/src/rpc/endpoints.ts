@@ -22,24 +22,25 @@ export class Endpoint {
   readonly presence: Transport;
   readonly connections: Connections;
   readonly channels: Record<Traffic, Channel>;
-  /** The limits of plain HTTP. Together they stay below the 1,024 descriptors that a process often has. */
-  readonly quotas = { calls: new Quota(64), renewals: new Quota(64), waits: new Quota(512) };
+  /** The limits of calls over plain HTTP. Waits and streams do not count. */
+  readonly quotas = { calls: new Quota(64), renewals: new Quota(64) };
   failedAt = -Infinity;
   /** When a request for a presence stream timed out, unless a later one had a response. */
   silentAt = -Infinity;
   #stay = new Scope();
+  #reconnectedAt = -Infinity;
 
   constructor(url: string, tls: TlsSource | undefined) {
     this.url = url;
     this.connections = new Connections(url, tls);
-    const calls = new Channel(this.connections, () => this.quotas.waits.interruptAll());
+    const calls = new Channel(this.connections, () => this.leave());
     this.channels = { calls, renewals: new Channel(this.connections) };
     this.transport = this.#createTransport("foreground");
     this.background = this.#createTransport("background");
     this.presence = this.#createTransport("presence");
   }
 
-  /** Aborts when the client moves to another node. Waits and streams then move too. */
+  /** Aborts when the client moves to another node or connection. Waits and streams then move too. */
   get left(): Scope {
     return this.#stay;
   }
@@ -48,6 +49,18 @@ export class Endpoint {
     const stay = this.#stay;
     this.#stay = new Scope();
     stay.abort();
+  }
+
+  /**
+   * Replaces the connections after a silence that `began` at a time, unless that has been done since. One endpoint can
+   * stand for several nodes.
+   */
+  reconnect(began: number): void {
+    if (this.#reconnectedAt > began) return;
+    this.#reconnectedAt = performance.now();
+    for (const channel of Object.values(this.channels)) channel.replace();
+    this.connections.closeIdle();
+    this.leave();
   }
 
   #createTransport(kind: StreamKind): Transport {

@@ -9,7 +9,7 @@ import type { UniversalClientRequest, UniversalClientResponse } from "@connectrp
 import { errorFromJsonBytes } from "@connectrpc/connect/protocol-connect";
 import { messageOf } from "../errors.js";
 import { onAbort, type Signal } from "../util/abort.js";
-import { Handshakes } from "./handshakes.js";
+import { Quota } from "./quota.js";
 import { Resolver } from "./resolver.js";
 import { TlsAgent, type TlsSource } from "./tls.js";
 
@@ -70,8 +70,8 @@ export class Connections {
   readonly #renewals: http.Agent;
   /** Each presence stream and pipeline has a new connection, which may reach another node. Only its owner closes it. */
   readonly #single: http.Agent;
-  /** A release must not queue behind the handshakes of waits, nor a new wait behind those that take turns. */
-  readonly #handshakes = { calls: new Handshakes(), waits: new Handshakes(), turns: new Handshakes() };
+  /** A burst of TLS handshakes would block the event loop, and with it the renewals. A release passes those of waits. */
+  readonly #handshakes = { calls: new Quota(4), waits: new Quota(4) };
   readonly #target: http.RequestOptions;
 
   constructor(endpoint: string, tls: TlsSource | undefined) {
@@ -92,9 +92,15 @@ export class Connections {
     this.#target = { protocol, host, port, socketPath, lookup };
   }
 
+  /** Waits until a request may connect. It resolves to a function for the handshake's end, unless the signal aborts. */
+  async pace(traffic: Traffic | "waits", signal: Signal): Promise<(() => void) | undefined> {
+    const paced = this.#agent instanceof https.Agent && traffic !== "renewals";
+    return paced ? await this.#handshakes[traffic].take(signal) : () => {};
+  }
+
   /** Sends a request, and reads the whole response. */
-  async post(
-    traffic: Traffic | "waits" | "turns",
+  post(
+    traffic: Traffic,
     path: string,
     headers: http.OutgoingHttpHeaders,
     body: Uint8Array,
@@ -102,18 +108,8 @@ export class Connections {
     onConnected: () => void,
   ): Promise<HttpResponse> {
     const agent = traffic === "renewals" ? this.#renewals : this.#agent;
-    const connects =
-      traffic !== "renewals" && agent instanceof https.Agent && Object.keys(agent.freeSockets).length === 0;
-    const endTurn = connects ? await this.#handshakes[traffic].turn(signal) : undefined;
-    if (signal.aborted) {
-      endTurn?.();
-      throw new NetworkError(new Error(messageOf(signal.reason)), false);
-    }
     return new Promise((resolve, reject) => {
-      const outgoing = this.#request({ agent, path, headers }, reject, () => {
-        endTurn?.();
-        onConnected();
-      });
+      const outgoing = this.#request({ agent, path, headers }, reject, onConnected);
       outgoing.on(
         "close",
         onAbort(signal, () => outgoing.destroy(new Error(messageOf(signal.reason)))),
@@ -184,6 +180,12 @@ export class Connections {
     });
   }
 
+  closeIdle(): void {
+    for (const agent of [this.#agent, this.#renewals]) {
+      for (const socket of Object.values(agent.freeSockets).flat()) socket?.destroy();
+    }
+  }
+
   close(): void {
     this.#agent.destroy();
     this.#renewals.destroy();
@@ -192,22 +194,19 @@ export class Connections {
   #request(
     options: http.RequestOptions,
     fail: (error: NetworkError) => void,
-    endTurn?: () => void,
+    onConnected?: () => void,
   ): http.ClientRequest {
     const outgoing = http.request({ ...this.#target, method: "POST", ...options });
     let connected = false;
+    const connect = (): void => {
+      connected = true;
+      onConnected?.();
+    };
     outgoing.on("socket", (socket) => {
-      connected = outgoing.reusedSocket;
-      if (connected) return endTurn?.();
-      socket.once(socket instanceof TLSSocket ? "secureConnect" : "connect", () => {
-        connected = true;
-        endTurn?.();
-      });
+      if (outgoing.reusedSocket) connect();
+      else socket.once(socket instanceof TLSSocket ? "secureConnect" : "connect", connect);
     });
-    return outgoing.on("error", (error) => {
-      endTurn?.();
-      fail(new NetworkError(error, connected));
-    });
+    return outgoing.on("error", (error) => fail(new NetworkError(error, connected)));
   }
 }
 

@@ -1,85 +1,68 @@
+// The limits of plain HTTP, where each open request has a connection.
+import { readFileSync } from "node:fs";
+import { ConclaveError, createError } from "../errors.js";
 import { onAbort, type Signal } from "../util/abort.js";
 
-/** How long a wait or a stream keeps its connection while others need one. */
-const turnMs = 1000;
-/** How many turns end at a time. Each costs a new connection, and more would leave no time for the responses. */
-const maxInterrupts = 64;
-
-/** A wait or a stream that its caller sends again when it is interrupted, without losing its position. */
-export interface Resumable {
-  /** Whether it was sent before. */
-  resumed: boolean;
-  /** When its turn began, as a time of `performance.now`. Its caller sets that once the node can respond. */
-  since?: number;
-  interrupt(): void;
-}
-
-/**
- * Limits the plain HTTP requests that are open, each of which has a connection. Waits and streams may never end, so
- * beyond the limit they take turns.
- */
+/** A semaphore that serves its callers in order. */
 export class Quota {
   #free: number;
-  /** New and resumed requests are served alternately, so that neither waits for all of the others. */
-  readonly #queues: [Set<() => void>, Set<() => void>] = [new Set(), new Set()];
-  #resumedNext = false;
-  /** The open requests that can be interrupted, oldest first. */
-  readonly #resumable = new Set<Resumable>();
-  #timer: NodeJS.Timeout | undefined;
+  readonly #queue = new Set<() => void>();
 
   constructor(limit: number) {
     this.#free = limit;
   }
 
-  /** Resolves when a request may begin, to a function for its end, or to undefined when the signal aborts. */
-  take(signal: Signal, request?: Resumable): Promise<(() => void) | undefined> {
+  /** Resolves to a function whose first call frees what was taken, or to undefined when the signal aborts. */
+  take(signal: Signal): Promise<(() => void) | undefined> {
     return new Promise((resolve) => {
       if (signal.aborted) return resolve(undefined);
-      if (this.#free > 0) return resolve(this.#begin(request));
-      const queue = this.#queues[request?.resumed ? 1 : 0];
       const begin = (): void => {
         unsubscribe();
-        resolve(this.#begin(request));
+        this.#free--;
+        let taken = true;
+        resolve(() => {
+          if (!taken) return;
+          taken = false;
+          this.#free++;
+          const [next] = this.#queue;
+          if (next && this.#queue.delete(next)) next();
+        });
       };
       const unsubscribe = onAbort(signal, () => {
-        queue.delete(begin);
+        this.#queue.delete(begin);
         resolve(undefined);
       });
-      queue.add(begin);
-      if (request) this.#rotateSoon();
+      if (this.#free > 0) begin();
+      else this.#queue.add(begin);
     });
   }
+}
 
-  interruptAll(): void {
-    for (const request of [...this.#resumable]) request.interrupt();
-  }
+/** A wait or a stream was not sent, because the others have all the descriptors that they may have. */
+export class NoDescriptorError extends ConclaveError {}
 
-  #begin(request: Resumable | undefined): () => void {
-    this.#free--;
-    if (request) this.#resumable.add(request);
-    return () => {
-      this.#free++;
-      if (request) this.#resumable.delete(request);
-      const [fresh, resumed] = this.#queues;
-      const queue = fresh.size === 0 || (this.#resumedNext && resumed.size > 0) ? resumed : fresh;
-      this.#resumedNext = queue === fresh;
-      const [next] = queue;
-      if (next && queue.delete(next)) next();
-    };
-  }
+/** The open waits and streams of all clients, and their limit. */
+let lasting = 0;
+let maxLasting: number | undefined;
 
-  #rotateSoon(): void {
-    this.#timer ??= setTimeout(() => {
-      this.#timer = undefined;
-      let waiting = Math.min(this.#queues[0].size + this.#queues[1].size, maxInterrupts);
-      if (waiting > 0) this.#rotateSoon();
-      const due = performance.now() - turnMs;
-      for (const request of this.#resumable) {
-        if ((request.since ?? Infinity) > due) continue;
-        if (waiting-- === 0) break;
-        this.#resumable.delete(request);
-        request.interrupt();
-      }
-    }, turnMs / 4);
+function descriptorLimit(): number {
+  try {
+    return Number(/^Max open files +(\d+)/m.exec(readFileSync("/proc/self/limits", "utf8"))?.[1] ?? 1024);
+  } catch {
+    return 1024; // only Linux has that file
   }
+}
+
+/**
+ * Takes a descriptor for a wait or a stream, and returns a function that frees it. Unless a proxy has `declined` the
+ * upgrade, a retry can succeed in a pipeline.
+ */
+export function takeDescriptor(url: string, declined: boolean): () => void {
+  maxLasting ??= Math.floor(descriptorLimit() / 2);
+  if (lasting >= maxLasting) {
+    const message = `${lasting} waits and streams have a connection each, which is half of the descriptors; let the proxy at ${url} pass the header Upgrade, or raise ulimit -n`;
+    throw declined ? new NoDescriptorError("TOO_MANY", message) : createError("OVERLOADED", message);
+  }
+  lasting++;
+  return () => void lasting--;
 }

@@ -184,8 +184,7 @@ export class Rpc {
     using call = new Scope(checkSignal(options.signal), options.cleanup ? this.#stopped : this.closing);
     // A node can reject a blocking call after it has joined the wait queue. The wait then continues.
     const onRejected = options.blocks ? () => attempts.mayHaveApplied() : undefined;
-    const polls = method.name === "WaitJob"; // each request continues an earlier one
-    for (let resumed = false; !call.aborted; resumed = true) {
+    while (!call.aborted) {
       const node = this.endpoints.current;
       const sent = performance.now();
       using wait = options.blocks ? new Scope(call, node.left) : undefined;
@@ -193,8 +192,7 @@ export class Rpc {
       const signal = wait ?? call;
       const timeoutMs = wait || attempts.effect === "repeated" ? deadline - sent : this.#share(deadline - sent);
       const { headers } = options;
-      const resumable = wait && { resumed: resumed || polls, interrupt: () => wait.abort() };
-      const limits = { signal, timeoutMs, callDeadline: deadline, onRejected, headers, wait: resumable };
+      const limits = { signal, timeoutMs, callDeadline: deadline, onRejected, headers, wait };
       try {
         return await this.attempt(node, method, message, limits);
       } catch (thrown) {
@@ -280,6 +278,6 @@ export class Rpc {
 
 function effectOf(method: DescMethod): Effect {
   if (method.idempotency === MethodOptions_IdempotencyLevel.NO_SIDE_EFFECTS) return "none";
-  if (method.name === "RenewLease" || method.name === "Login") return "none"; // safe to repeat
+  if (["RenewLease", "CancelRequest", "Login"].includes(method.name)) return "none"; // safe to repeat
   return method.input.field.requestId ? "once" : "repeated";
 }

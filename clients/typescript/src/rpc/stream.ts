@@ -17,7 +17,7 @@ import { Failure, toFailure } from "./failure.js";
 import { procedureOf } from "./frames.js";
 import { NotUpgraded } from "./http.js";
 import { PipedStream } from "./piped.js";
-import type { Resumable } from "./quota.js";
+import { takeDescriptor } from "./quota.js";
 import type { Rpc } from "./rpc.js";
 import { encode } from "./unary.js";
 
@@ -52,15 +52,15 @@ function openResumable<I extends DescMessage, O extends DescMessage>(
   node: Endpoint,
   method: DescMethodServerStreaming<I, O>,
   request: MessageInitShape<I>,
-  { stream, background, resumed }: { stream: Scope; background?: boolean; resumed: boolean },
+  { stream, background }: { stream: Scope; background?: boolean },
 ): Promise<Omit<OpenStream<I, O>, "response">> {
   const silent = (): Failure => new Failure(createError("UNAVAILABLE", `no response from ${node.url}: timed out`));
   const timeoutMs = background ? Infinity : rpc.attemptTimeoutMs;
   stream.abortAfter(timeoutMs, silent);
-  const turn: Resumable = { resumed, interrupt: () => stream.abort() };
   let admitted = false;
   return rpc.credentials.authorize(node, { signal: stream, timeoutMs: Infinity }, async (token) => {
-    const pipeline = node.channels[trafficOf(method)].pipeline(token);
+    const channel = node.channels[trafficOf(method)];
+    const pipeline = channel.pipeline(token);
     if (pipeline) {
       const options = { signal: stream, background };
       const rest = new PipedStream(
@@ -76,20 +76,18 @@ function openResumable<I extends DescMessage, O extends DescMessage>(
         if (!(error instanceof NotUpgraded)) throw error;
       }
     }
-    if (!admitted) {
-      stream.abortAfter(Infinity); // the wait for a connection says nothing about the node
-      const end = await node.quotas.waits.take(stream, turn);
-      if (!end) throw stream.reason;
-      admitted = true;
-      onAbort(stream, end);
-      stream.abortAfter(timeoutMs, silent);
-    }
+    if (!admitted) onAbort(stream, takeDescriptor(node.url, channel.declined));
+    admitted = true;
+    stream.abortAfter(Infinity); // the wait for a connection says nothing about the node
+    const connected = await node.connections.pace(background ? "renewals" : "waits", stream);
+    if (!connected) throw stream.reason;
+    stream.abortAfter(timeoutMs, silent);
     const transport = background ? node.background : node.transport;
-    const response = await transport.stream(method, stream.signal, undefined, token, createAsyncIterable([request]));
+    const response = await transport
+      .stream(method, stream.signal, undefined, token, createAsyncIterable([request]))
+      .finally(connected);
     const rest = response.message[Symbol.asyncIterator]();
-    const first = await rest.next();
-    turn.since = performance.now();
-    return { rest, first };
+    return { rest, first: await rest.next() };
   });
 }
 
@@ -113,7 +111,7 @@ export async function* follow<I extends DescMessage, O extends DescMessage>(
   const nodes = rpc.endpoints.all.length;
   const backoff = new Backoff();
   using call = new Scope(checkSignal(signal), rpc.closing);
-  for (let misconfigured = 0, resumed = false; ; resumed = true) {
+  for (let misconfigured = 0; ; ) {
     call.throwIfAborted();
     using prepared = await rpc.prepare<I>(method, request(), { signal: call, timeoutMs: Infinity });
     const node = rpc.endpoints.current;
@@ -122,7 +120,7 @@ export async function* follow<I extends DescMessage, O extends DescMessage>(
     let failure: Failure;
     let established = false;
     try {
-      const { first, rest } = await openResumable(rpc, node, method, prepared.message, { stream, background, resumed });
+      const { first, rest } = await openResumable(rpc, node, method, prepared.message, { stream, background });
       established = true;
       for (let next = first; !next.done; next = await rest.next()) {
         stream.abortAfter(Infinity); // the consumer may take any time

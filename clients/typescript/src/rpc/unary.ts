@@ -18,10 +18,14 @@ import { Failure, toFailure } from "./failure.js";
 import { procedureOf } from "./frames.js";
 import { maxMessageBytes, NotUpgraded } from "./http.js";
 import { pipedCall } from "./piped.js";
-import type { Resumable } from "./quota.js";
+import { takeDescriptor } from "./quota.js";
 
 /** A larger request would delay the others in a pipeline. */
 const maxPipedBytes = 256 << 10;
+/** How long a wait over plain HTTP goes without a response. Proxies count a longer one as a failure. */
+const longestSilenceMs = 10_000;
+/** When the node ends such an attempt, so that its response arrives in time. */
+const nodeTimeoutMs = 8500;
 /** A node that has stepped aside takes no pipeline, but serves calls of these. A login also needs its headers. */
 const plainServices = new Set([
   "AuthService",
@@ -47,8 +51,8 @@ export interface UnaryOptions {
   token?: Record<string, string>;
   /** The application's own headers. */
   headers?: Headers;
-  /** Set if the node may not respond for a long time. */
-  wait?: Resumable;
+  /** Set if the node may not respond for a long time. If it aborts, the caller resends the request at once. */
+  wait?: Scope;
 }
 
 /** Makes one unary call at a node, in a pipeline if it can. */
@@ -83,18 +87,23 @@ async function post<I extends DescMessage, O extends DescMessage>(
   deadline: number,
   options: UnaryOptions,
 ): Promise<Reply<O>> {
-  const traffic = options.wait ? "waits" : trafficOf(method);
+  const traffic = trafficOf(method);
   const queued = performance.now();
-  const { callDeadline = deadline } = options;
+  const { callDeadline = deadline, wait } = options;
   using queue = new Scope(options.signal, node.left);
   queue.abortAfter(Math.max(1, Math.ceil(callDeadline - queued)));
-  const end = await node.quotas[traffic].take(queue, options.wait);
-  if (!end) throw createError("OVERLOADED", `all of this client's connections to ${node.url} are in use`);
+  const end = wait ? takeDescriptor(node.url, node.channels.calls.declined) : await node.quotas[traffic].take(queue);
+  const connected = end && (await node.connections.pace(wait ? "waits" : traffic, queue));
+  if (!end || !connected) {
+    end?.();
+    throw createError("OVERLOADED", `all of this client's connections to ${node.url} are in use`);
+  }
   // If the time in the queue counted, each attempt of a burst would begin too late to succeed.
-  const leftMs = Math.max(1, Math.ceil(Math.min(deadline - queued, callDeadline - performance.now())));
+  const began = performance.now();
+  const leftMs = Math.max(1, Math.ceil(Math.min(deadline - queued, callDeadline - began)));
+  const cut = wait !== undefined && leftMs > longestSilenceMs;
   using call = new Scope(options.signal);
-  const late = options.wait && (options.wait.resumed || performance.now() - queued > 1000);
-  call.abortAfter(leftMs, () => new Error("timed out"));
+  call.abortAfter(cut ? longestSilenceMs : leftMs, () => new Error("timed out"));
   try {
     const sent: Record<string, string> = {
       ...options.token,
@@ -102,13 +111,11 @@ async function post<I extends DescMessage, O extends DescMessage>(
       "content-type": contentTypeUnaryProto,
       "connect-protocol-version": "1",
     };
-    if (leftMs !== Infinity) sent["connect-timeout-ms"] = String(leftMs);
-    const onConnected = (): void => {
-      if (options.wait) options.wait.since = performance.now();
-    };
-    const kind = options.wait?.resumed ? "turns" : traffic;
+    // A wait that the node ends keeps its connection.
+    const limitMs = cut ? nodeTimeoutMs : wait ? Math.ceil(leftMs * 0.95) : leftMs;
+    if (limitMs !== Infinity) sent["connect-timeout-ms"] = String(limitMs);
     const path = `/${method.parent.typeName}/${method.name}`;
-    const { status, headers, body } = await node.connections.post(kind, path, sent, request, call, onConnected);
+    const { status, headers, body } = await node.connections.post(traffic, path, sent, request, call, connected);
     if (status !== 200) {
       throw errorFromJsonBytes(body, undefined, new ConnectError(`HTTP ${status}`, codeFromHttpStatus(status)));
     }
@@ -117,11 +124,14 @@ async function post<I extends DescMessage, O extends DescMessage>(
     const leaderUrls = headers["conclave-leader"]?.toString().split(",") ?? [];
     return { message: fromBinary(method.output, body), leaderUrls, headers };
   } catch (error) {
-    // A wait that began late may have had too little time, which says nothing about the node.
-    if (!late || !call.aborted) throw error;
     const failure = toFailure(error, node.url);
-    throw new Failure(failure.error, { ...failure, failOver: false });
+    const tookMs = performance.now() - began;
+    // A node that ends the attempt in time is not at fault, and neither is one that the queue has left too little time.
+    if (cut && failure.retryable && !call.aborted && tookMs > nodeTimeoutMs * 0.9) wait.abort();
+    const shortened = !cut && began - queued > 100 && tookMs > leftMs * 0.9;
+    throw shortened ? new Failure(failure.error, { ...failure, failOver: false }) : failure;
   } finally {
+    connected();
     end();
   }
 }
