@@ -16,6 +16,7 @@ import (
 // Barrier synchronizes the start and the end of a phase across processes. Each session is one party.
 type Barrier struct {
 	session *Session
+	opens   []SessionOption // of the session that BarrierAdmin opens
 	name    string
 	parties int
 	onLoss  OnLoss
@@ -35,17 +36,21 @@ const (
 	ShrinkOnLoss = OnLoss(conclavev1.OnLoss_ON_LOSS_SHRINK)
 )
 
-// BarrierOption configures a Barrier: WaitOnLoss, BreakOnLoss or ShrinkOnLoss.
+// BarrierOption configures a Barrier: WaitOnLoss, BreakOnLoss or ShrinkOnLoss. The methods of Client.Barrier also
+// take any SessionOption.
 type BarrierOption interface {
 	applyBarrier(*Barrier)
 }
 
 func (l OnLoss) applyBarrier(b *Barrier) { b.onLoss = l }
 
-// Barrier returns a handle for the named barrier, without contacting the cluster. All participants
-// must pass the same number of parties, at most 1,000. Options are WaitOnLoss, which is the default,
-// BreakOnLoss and ShrinkOnLoss.
+// Barrier returns a handle with which this session is a party of the named barrier, without contacting the
+// cluster. See BarrierAdmin.Enter.
 func (s *Session) Barrier(name string, parties int, opts ...BarrierOption) *Barrier {
+	return newBarrier(s, name, parties, opts)
+}
+
+func newBarrier(s *Session, name string, parties int, opts []BarrierOption) *Barrier {
 	b := &Barrier{session: s, name: name, parties: parties}
 	for _, opt := range opts {
 		opt.applyBarrier(b)
@@ -64,26 +69,28 @@ type Round struct {
 // party is lost. ErrWaitCanceled means that the round was broken.
 func (b *Barrier) Enter(ctx context.Context) (*Round, error) {
 	s := b.session
+	if len(b.opens) > 0 && s.closeOwn == nil {
+		return nil, withOp(errSessionOption, "enter barrier %q", b.name)
+	}
 	s.lease.AwaitLossStream(ctx)
 	req := &conclavev1.EnterBarrierRequest{
 		Namespace: s.client.namespaceAddress(), Name: b.name, Parties: narrow(b.parties), OnLoss: conclavev1.OnLoss(b.onLoss),
 		LeaseId: int64(s.id), WaitForever: true, Card: s.describe(""),
 	}
 	enter := grant.Request[*conclavev1.EnterBarrierRequest, *conclavev1.EnterBarrierResponse]{
-		Session: s.lease, Key: b.queueKey(), Method: procedures.EnterBarrier, Req: req, IDField: &req.RequestId, Withdraw: b.cancel,
-		GiveBack: func(ctx context.Context, res *conclavev1.EnterBarrierResponse) error {
-			req := b.leaving(Token(res.GetRound()))
-			req.Lost = true
-			_, err := call.Mutate(ctx, s.client.calls, procedures.LeaveBarrier, req, &req.RequestId)
-			return err
-		},
+		Session: s.lease, Name: b.name, Method: procedures.EnterBarrier, Req: req, IDField: &req.RequestId, Waits: true, Queues: []grant.QueueKey{b.queueKey()},
 	}
 	defer s.lease.Keeper.RenewEarly()() // the round may wait for a renewal (guarantee W8)
-	granted, err := enter.AcquireOne(ctx, (*conclavev1.EnterBarrierResponse).GetRound)
+	res, granted, err := enter.Acquire(ctx, func(res *conclavev1.EnterBarrierResponse) []grant.Key {
+		return []grant.Key{{Kind: conclavev1.Lost_KIND_BARRIER, Name: b.name, Token: res.GetRound()}}
+	})
+	if err == nil {
+		err = granted[0].Err()
+	}
 	if err != nil {
 		return nil, withOp(err, "enter barrier %q", b.name)
 	}
-	return &Round{s.tenure(granted).observedAs(kindBarrier), b, Token(granted.Key.Token)}, nil
+	return &Round{s.tenure(granted[0]).observedAs(kindBarrier), b, Token(res.GetRound())}, nil
 }
 
 // Do runs fn in a round, and then waits until all others have left it. The context passed to
@@ -93,6 +100,10 @@ func (b *Barrier) Do(ctx context.Context, fn func(ctx context.Context, r *Round)
 	if err != nil {
 		return notStarted(err)
 	}
+	return r.run(ctx, fn)
+}
+
+func (r *Round) run(ctx context.Context, fn func(ctx context.Context, r *Round) error) (err error) {
 	done := false
 	inner, observed := r.observeBlock(ctx)
 	defer func() {
@@ -125,6 +136,7 @@ func (r *Round) Number() Token { return r.number }
 // Leave leaves the round and waits until all other parties have left. If ctx ends, this party still
 // counts as having left.
 func (r *Round) Leave(ctx context.Context) error {
+	defer r.closeOwnSession()
 	b, err := r.barrier, r.grant.Lost()
 	r.grant.Once.Do(func() {
 		if err != nil {
@@ -135,8 +147,7 @@ func (r *Round) Leave(ctx context.Context) error {
 		req := b.leaving(r.number)
 		req.WaitForever = true
 		leave := grant.Request[*conclavev1.LeaveBarrierRequest, *conclavev1.LeaveBarrierResponse]{
-			Session: s.lease, Key: b.queueKey(), Method: procedures.LeaveBarrier, Req: req, IDField: &req.RequestId, Withdraw: b.cancel,
-			GiveBack: func(context.Context, *conclavev1.LeaveBarrierResponse) error { return nil },
+			Session: s.lease, Name: b.name, Method: procedures.LeaveBarrier, Req: req, IDField: &req.RequestId, Waits: true, Queues: []grant.QueueKey{b.queueKey()},
 		}
 		switch _, err = leave.Do(ctx); {
 		case fault.Is(err, fault.NotHeld):
@@ -178,7 +189,15 @@ func (r *Round) LeaveNow(ctx context.Context) error { return r.quit(ctx, false) 
 func (r *Round) GiveUp(ctx context.Context) error { return r.quit(ctx, true) }
 
 func (r *Round) quit(ctx context.Context, lost bool) error {
+	defer r.closeOwnSession()
 	return withOp(r.grant.Release(ctx, r.release(lost)), "leave barrier %q", r.barrier.name)
+}
+
+// closeOwnSession closes the session if the client has opened it for this round.
+func (r *Round) closeOwnSession() {
+	if r.session.closeOwn != nil {
+		r.session.closeOwn()
+	}
 }
 
 // release returns the call that leaves the round without waiting.
@@ -199,13 +218,6 @@ func (b *Barrier) leaving(round Token) *conclavev1.LeaveBarrierRequest {
 	return &conclavev1.LeaveBarrierRequest{
 		Namespace: b.session.client.namespaceAddress(), Name: b.name, Round: int64(round), LeaseId: int64(b.session.id),
 	}
-}
-
-func (b *Barrier) cancel(ctx context.Context) error {
-	c := b.session.client
-	req := &conclavev1.CancelBarrierRequest{Namespace: c.namespaceAddress(), Name: b.name, LeaseId: int64(b.session.id)}
-	_, err := call.Mutate(ctx, c.calls, procedures.CancelBarrier, req, &req.RequestId)
-	return err
 }
 
 // BarrierInfo describes a barrier.
@@ -239,7 +251,7 @@ type Party struct {
 	Leaving bool
 }
 
-// BarrierAdmin inspects and administers a barrier. To enter it, use Session.Barrier.
+// BarrierAdmin enters, inspects and administers a barrier.
 type BarrierAdmin struct {
 	client *Client
 	name   string
@@ -247,6 +259,29 @@ type BarrierAdmin struct {
 
 // Barrier returns a handle for the named barrier, without contacting the cluster.
 func (c *Client) Barrier(name string) *BarrierAdmin { return &BarrierAdmin{client: c, name: name} }
+
+// Enter is Barrier.Enter for a new party, whose session lasts until it leaves the round or gives up. All
+// parties must pass the same number, at most 1,000. The default policy is WaitOnLoss.
+func (a *BarrierAdmin) Enter(ctx context.Context, parties int, opts ...BarrierOption) (_ *Round, err error) {
+	b := newBarrier(nil, a.name, parties, opts)
+	if b.session, err = a.client.openOwn(ctx, b.opens); err != nil {
+		return nil, err
+	}
+	r, err := b.Enter(ctx)
+	if err != nil {
+		b.session.closeOwn()
+	}
+	return r, err
+}
+
+// Do is Barrier.Do for a new party; see Enter.
+func (a *BarrierAdmin) Do(ctx context.Context, parties int, fn func(ctx context.Context, r *Round) error, opts ...BarrierOption) error {
+	r, err := a.Enter(ctx, parties, opts...)
+	if err != nil {
+		return notStarted(err)
+	}
+	return r.run(ctx, fn)
+}
 
 // Info returns the barrier with its first 100 parties.
 func (a *BarrierAdmin) Info(ctx context.Context) (*BarrierInfo, error) {
@@ -291,7 +326,7 @@ func barrierFrom(b *conclavev1.Barrier) *BarrierInfo {
 }
 
 // Gate blocks its waiters until it is opened. It is stored as the counter with the same name: 0 is
-// closed and 1 or more is open, so a new gate is closed. To wait for it, use Session.WaitForGate.
+// closed and 1 or more is open, so a new gate is closed.
 type Gate struct{ counter *Counter }
 
 // Gate returns a handle for the named gate, without contacting the cluster.
@@ -303,13 +338,19 @@ func (g *Gate) Open(ctx context.Context) error {
 	return err
 }
 
-// Close closes the gate, so that later calls of Session.WaitForGate block.
+// Close closes the gate, so that later calls of Wait block.
 func (g *Gate) Close(ctx context.Context) error {
 	_, err := g.counter.Set(ctx, 0)
 	return err
 }
 
-// WaitForGate waits until a gate is open.
+// Wait waits until the gate is open.
+func (g *Gate) Wait(ctx context.Context, opts ...SessionOption) error {
+	_, err := g.counter.Wait(ctx, 1, opts...)
+	return err
+}
+
+// WaitForGate is Gate.Wait in this session.
 func (s *Session) WaitForGate(ctx context.Context, name string) error {
 	_, err := s.WaitForCounter(ctx, name, 1)
 	return err

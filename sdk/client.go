@@ -35,7 +35,9 @@ type Client struct {
 	observer   Observer      // may be nil
 	disconnect time.Duration // the default of WithReleaseOnDisconnect
 
+	own           ownSessions
 	registrations registrations
+	keptInstances sync.Map // has the *Registration of each instanceName from Client.Register
 	rateWaits     rateWaits
 	openTerms     sync.Map // has the function that reports the end of each observed *Term of Campaign
 }
@@ -130,13 +132,15 @@ func (c *Client) waitForAnswer(ctx context.Context) error {
 const flushTimeout = time.Second
 
 // Close ends all waits, iterators and sessions of the client and returns when
-// their goroutines have ended. It does not revoke open sessions, whose holds stay
-// taken until the TTL expires, so close sessions first. Closing twice does
+// their goroutines have ended. It first closes the sessions that the client has opened
+// by itself, as Session.Close does. It does not revoke explicit sessions, whose holds stay
+// taken until the TTL expires, so close those first. Closing twice does
 // nothing. Calls on a closed client fail with ErrClosed.
 //
 // With WithReleaseOnDisconnect, an unrevoked session that held something keeps its two streams
 // until its TTL expires or the process exits, so that its code has time to stop.
 func (c *Client) Close() error {
+	c.own.close()
 	c.rateWaits.awaitCanceled()
 	c.calls.Close()
 	c.awaitTermReports()

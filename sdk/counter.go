@@ -132,22 +132,20 @@ func (c *Client) DeleteCounters(ctx context.Context, which CounterDeletion, opts
 	}
 }
 
-// WaitForCounter waits until a counter is at n or above, and returns the value that it
-// reached.
+// Wait waits until the counter is at n or above, and returns the value that it reached.
+func (c *Counter) Wait(ctx context.Context, n int64, opts ...SessionOption) (int64, error) {
+	return inSession(ctx, c.client, nil, opts, func(s *Session) (int64, error) { return s.WaitForCounter(ctx, c.name, n) })
+}
+
+// WaitForCounter is Counter.Wait in this session.
 func (s *Session) WaitForCounter(ctx context.Context, name string, n int64) (int64, error) {
 	req := &conclavev1.AwaitCounterRequest{
-		Namespace: s.client.namespaceAddress(), Name: name, AtLeast: n, LeaseId: int64(s.id), WaitForever: true, Card: s.describe(""),
+		Namespace: s.client.namespaceAddress(), Name: name, AtLeast: n, LeaseId: int64(s.id), WaitForever: true, Card: s.describe(""), Separate: s.shared(),
 	}
-	wait := grant.Request[*conclavev1.AwaitCounterRequest, *conclavev1.AwaitCounterResponse]{
-		Session: s.lease, Key: grant.QueueKey{Name: fmt.Sprintf("counter %q at %d", name, n)}, Method: procedures.AwaitCounter,
-		Req: req, IDField: &req.RequestId,
-		Withdraw: func(ctx context.Context) error {
-			cancel := &conclavev1.CancelAwaitRequest{Namespace: s.client.namespaceAddress(), Name: name, LeaseId: int64(s.id), AtLeast: n}
-			_, err := call.Mutate(ctx, s.client.calls, procedures.CancelAwait, cancel, &cancel.RequestId)
-			return err
-		},
-	}
-	res, err := wait.Do(ctx)
+	res, err := grant.Request[*conclavev1.AwaitCounterRequest, *conclavev1.AwaitCounterResponse]{
+		Session: s.lease, Name: name, Method: procedures.AwaitCounter, Req: req, IDField: &req.RequestId,
+		Waits: true, Queues: s.asHolder(grant.QueueKey{Name: fmt.Sprintf("counter %q at %d", name, n)}),
+	}.Do(ctx)
 	return res.GetValue(), withOp(err, "wait for counter %q", name)
 }
 

@@ -3,8 +3,8 @@
 // each change in one commit.
 //
 //	c, err := conclave.Dial(ctx, []string{"http://127.0.0.1:7400"})
-//	s, err := c.NewSession(ctx, conclave.WithTTL(10*time.Second))
-//	err = s.Mutex("invoice/42").Do(ctx, func(ctx context.Context, h *conclave.Hold) error {
+//	defer c.Close()
+//	err = c.Mutex("invoice/42").Do(ctx, func(ctx context.Context, h *conclave.Hold) error {
 //		_, err := c.Put(ctx, "invoice/42/state", "sent", h.Guard())
 //		return err
 //	})
@@ -25,7 +25,10 @@
 // # Sessions
 //
 // A session is a lease that the SDK renews. Every hold, wait, claim and
-// registration belongs to a session and ends with it.
+// registration belongs to a session and ends with it. The client opens sessions as needed, and
+// new ones after an outage, so Client.Mutex, Client.Register, Queue.Work and the others are safe
+// from any goroutine. They take the options of a session, such as WithTTL. NewSession opens an
+// explicit session, which is one holder, and ties several grants or keys to one lease.
 //
 //	            renewal acknowledged
 //	               ┌─────────┐
@@ -62,9 +65,8 @@
 // # Resources
 //
 // A Client has a method for each resource type: Barrier, Counter, Election, Gate, Group, Mutex,
-// Queue, Rate, Schedule and Service. Each returns a handle without contacting the cluster. The
-// handles have the operations that need no session, such as Info. To lock, campaign, claim or
-// register, use the methods of Session.
+// Queue, Rate, Schedule and Service. Each returns a handle without contacting the cluster,
+// as do Locks, Partitions and Semaphore.
 //
 // # Errors
 //

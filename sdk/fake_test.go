@@ -7,6 +7,7 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptest"
+	"sync/atomic"
 	"syscall"
 	"testing"
 
@@ -31,12 +32,14 @@ type fakeNode struct {
 	create  func() error
 	spaces  func(*conclavev1.ListNamespacesRequest) (*conclavev1.ListNamespacesResponse, error)
 	acquire func(context.Context, *conclavev1.AcquireMutexRequest) (*conclavev1.AcquireMutexResponse, error)
-	cancel  func(*conclavev1.CancelAcquireRequest) (*conclavev1.CancelAcquireResponse, error)
+	cancel  func(*conclavev1.CancelRequestRequest) (*conclavev1.CancelRequestResponse, error)
 	release func(*conclavev1.ReleaseMutexRequest) (*conclavev1.ReleaseMutexResponse, error)
 	watch   func(*conclavev1.WatchRequest, *connect.ServerStream[conclavev1.WatchResponse]) error
 	renewed func() error
 	claim   func() (*conclavev1.ClaimJobsResponse, error)
 	extend  func() error
+
+	revoked atomic.Int32
 }
 
 func (f *fakeNode) handler() *http.ServeMux {
@@ -137,7 +140,7 @@ func (f *fakeNode) AcquireMutex(ctx context.Context, req *conclavev1.AcquireMute
 	return f.acquire(ctx, req)
 }
 
-func (f *fakeNode) CancelAcquire(_ context.Context, req *conclavev1.CancelAcquireRequest) (*conclavev1.CancelAcquireResponse, error) {
+func (f *fakeNode) CancelRequest(_ context.Context, req *conclavev1.CancelRequestRequest) (*conclavev1.CancelRequestResponse, error) {
 	return f.cancel(req)
 }
 
@@ -176,6 +179,7 @@ func (f *fakeNode) GetLease(context.Context, *conclavev1.GetLeaseRequest) (*conc
 }
 
 func (f *fakeNode) RevokeLease(context.Context, *conclavev1.RevokeLeaseRequest) (*conclavev1.RevokeLeaseResponse, error) {
+	f.revoked.Add(1)
 	return &conclavev1.RevokeLeaseResponse{}, nil
 }
 

@@ -91,7 +91,11 @@ func (r *Registration) KeepChecked(every time.Duration, check Check) {
 		every = defaultCheckInterval
 	}
 	ctx, p := r.health.add(r, check)
-	r.session.lease.Start(func() {
+	start := r.client.calls.Start
+	if r.keeper == nil {
+		start = r.session.lease.Start
+	}
+	start(func() {
 		for ; ctx.Err() == nil; pause.For(ctx, every) {
 			result := p.run(ctx, every)
 			if ctx.Err() != nil {
@@ -99,7 +103,7 @@ func (r *Registration) KeepChecked(every time.Duration, check Check) {
 			}
 			r.health.record(p, result)
 			if err := r.exclusively(ctx, func() error { return r.reportHealth(ctx) }); err != nil && ctx.Err() == nil {
-				r.session.client.calls.Log.Warn("the registered status of an instance is stale", "error", err) // the next check tries again
+				r.client.calls.Log.Warn("the registered status of an instance is stale", "error", err) // the next check tries again
 			}
 		}
 	})
@@ -119,7 +123,7 @@ func (r *Registration) reportHealth(ctx context.Context) error {
 	if !overridden(now.Status, status) {
 		return nil
 	}
-	log := r.session.client.calls.Log.With("service", now.Service, "instance", now.ID)
+	log := r.client.calls.Log.With("service", now.Service, "instance", now.ID)
 	if failure != nil {
 		log.Warn("an instance is down: its health check fails", "error", failure)
 	} else {

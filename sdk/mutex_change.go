@@ -2,12 +2,12 @@ package conclave
 
 import (
 	"context"
+	"errors"
 
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"github.com/conclavehq/conclave/internal/api/procedures"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
-	"github.com/conclavehq/conclave/sdk/internal/call"
 	"github.com/conclavehq/conclave/sdk/internal/fault"
 	"github.com/conclavehq/conclave/sdk/internal/grant"
 )
@@ -40,45 +40,41 @@ func (h *Hold) change(ctx context.Context, alone bool) error {
 		Alone:     alone,
 		Ask:       s.lease.Asks.Add(1),
 		Keeps:     s.keptIn(ctx),
+		Separate:  s.shared(),
 	}
 	if req.WaitForever = alone && h.mutex.wait == 0; alone && h.mutex.wait > 0 {
 		req.Wait = durationpb.New(h.mutex.wait)
 	}
-	shared, settled := h.shares.Load(), func() {}
+	shared, former, settled := h.shares.Load(), h.grant.CurrentKey(), func() {}
 	if alone {
 		settled = s.lease.Grants.Intend(h.grant, grant.Upgrading)
 	}
 	change := grant.Request[*conclavev1.ChangeLockRequest, *conclavev1.ChangeLockResponse]{
-		Session:     s.lease,
-		Key:         grant.QueueKey{Kind: conclavev1.Lost_KIND_MUTEX, Name: h.mutex.name, Hold: h.grant},
-		AlsoBlocked: []grant.QueueKey{grant.MutexQueue(h.mutex.name)},
-		Method:      procedures.ChangeLock,
-		Req:         req,
-		IDField:     &req.RequestId,
-		Settled:     settled,
+		Session: s.lease, Name: h.mutex.name, Method: procedures.ChangeLock, Req: req, IDField: &req.RequestId, Waits: alone && shared,
+		Queues: append(s.asHolder(grant.MutexQueue(h.mutex.name)), grant.QueueKey{Hold: h.grant}),
 		Accept: func(ctx context.Context, res *conclavev1.ChangeLockResponse, from grant.Origin) error {
 			if err := h.changed(res, alone); err != nil {
 				return err
 			}
 			settled()
-			return s.lease.ConfirmLate(ctx, from, []*grant.Grant{h.grant})
-		},
-		GiveBack: func(ctx context.Context, res *conclavev1.ChangeLockResponse) error {
-			err := h.changed(res, alone)
-			if err == nil && alone && shared && h.Held() {
-				settled()
-				h.undoUpgrade(ctx)
+			err := s.lease.ConfirmLate(ctx, from, []*grant.Grant{h.grant})
+			if err != nil && alone && shared { // the cancellation restores the share
+				settled = s.lease.Grants.Intend(h.grant, grant.Upgrading)
+				h.shares.Store(true)
+				s.lease.Grants.Rename(h.grant, former)
 			}
 			return err
 		},
+		Settled: func() {
+			if settled(); alone && shared && errors.Is(h.grant.Err(), ErrReleased) {
+				// Its release may have missed the share, which a cancellation has restored since.
+				s.discard(HoldRef{Name: former.Name, Slot: int(former.Slot), Token: Token(former.Token)})
+			}
+		},
 	}
-	if alone {
-		change.Withdraw = func(ctx context.Context) error {
-			cancel := &conclavev1.CancelLocksRequest{Namespace: req.Namespace, LeaseId: int64(s.id), Ask: req.Ask, Names: []string{h.mutex.name}}
-			_, err := call.Mutate(ctx, s.client.calls, procedures.CancelLocks, cancel, &cancel.RequestId)
-			return err
-		}
-	} else if !shared {
+	if alone != shared { // it changes nothing
+		change.Revert = func(context.Context) error { return nil }
+	} else if !alone {
 		change.Forfeit = h.forfeit
 	}
 	if _, err := change.Do(ctx); err != nil {
@@ -101,16 +97,6 @@ func (h *Hold) forfeit() {
 // discard releases a hold that has ended for the application.
 func (s *Session) discard(ref HoldRef) {
 	s.lease.ReleaseInBackground(func() error { return s.client.ReleaseHold(s.lease.Ctx, ref) }, grant.MutexQueue(ref.Name))
-}
-
-// undoUpgrade shares the mutex again after an upgrade whose caller has left.
-func (h *Hold) undoUpgrade(ctx context.Context) {
-	c := h.session.client
-	req := &conclavev1.ChangeLockRequest{Namespace: c.namespaceAddress(), Hold: h.Ref().proto()}
-	h.shares.Store(true)
-	if _, err := call.Mutate(ctx, c.calls, procedures.ChangeLock, req, &req.RequestId); err != nil && h.Held() {
-		c.calls.Log.Warn("mutex: undoing a canceled upgrade failed; the hold stays exclusive", "name", h.mutex.name, "error", err)
-	}
 }
 
 // changed records the token that the hold has now; with a new one, its slot is 0. A hold that

@@ -2,6 +2,7 @@ package conclave
 
 import (
 	"context"
+	"iter"
 	"slices"
 
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
@@ -15,17 +16,17 @@ const maxKept = 64
 // kept is a hold that lasts as long as what is done with a context, and those that were kept
 // before it.
 type kept struct {
-	client *Client
-	ref    func() HoldRef
-	held   func() bool
-	before *kept
+	session *Session // of the hold, or the one that has declared it
+	ref     func() HoldRef
+	held    func() bool
+	before  *kept
 }
 
 type keptKey struct{}
 
 // keptBy returns a copy of ctx by which other locks know that this hold is kept.
 func (h *Hold) keptBy(ctx context.Context) context.Context {
-	return keeping(ctx, &kept{client: h.session.client, ref: h.Ref, held: h.Held})
+	return keeping(ctx, &kept{session: h.session, ref: h.Ref, held: h.Held})
 }
 
 func keeping(ctx context.Context, k *kept) context.Context {
@@ -38,9 +39,9 @@ func keeping(ctx context.Context, k *kept) context.Context {
 // hold closes a wait-for cycle.
 func (s *Session) Keeping(ctx context.Context, hold HoldRef) context.Context {
 	return keeping(ctx, &kept{
-		client: s.client,
-		ref:    func() HoldRef { return hold },
-		held:   func() bool { return true },
+		session: s,
+		ref:     func() HoldRef { return hold },
+		held:    func() bool { return true },
 	})
 }
 
@@ -50,15 +51,40 @@ func Apart(ctx context.Context) context.Context {
 	return context.WithValue(ctx, keptKey{}, (*kept)(nil))
 }
 
-// keptIn returns the holds of the session's namespace that its caller keeps.
-func (s *Session) keptIn(ctx context.Context) (refs []*conclavev1.HoldRef) {
-	k, _ := ctx.Value(keptKey{}).(*kept)
-	for ; k != nil && len(refs) < maxKept; k = k.before {
-		if sameNamespace(k.client, s.client) && k.held() {
-			refs = append(refs, k.ref().proto())
+// keptAt iterates over the holds of the client's namespace that a caller keeps, the innermost first.
+func (c *Client) keptAt(ctx context.Context) iter.Seq[*kept] {
+	return func(yield func(*kept) bool) {
+		k, _ := ctx.Value(keptKey{}).(*kept)
+		for n := 0; k != nil && n < maxKept; k = k.before {
+			if !sameNamespace(k.session.client, c) || !k.held() {
+				continue
+			}
+			if n++; !yield(k) {
+				return
+			}
 		}
 	}
+}
+
+// keptIn returns those holds for a request.
+func (s *Session) keptIn(ctx context.Context) (refs []*conclavev1.HoldRef) {
+	for k := range s.client.keptAt(ctx) {
+		refs = append(refs, k.ref().proto())
+	}
 	return refs
+}
+
+// enclosing returns the hold that a caller may re-enter, or nil.
+func (m *Mutex) enclosing(ctx context.Context) *kept {
+	if !m.reentrant {
+		return nil
+	}
+	for k := range m.client.keptAt(ctx) {
+		if k.ref().Name == m.name && (k.session == m.session || m.session == nil && k.session.client == m.client && k.session.shared()) {
+			return k
+		}
+	}
+	return nil
 }
 
 func sameNamespace(a, b *Client) bool {

@@ -32,14 +32,21 @@ func Upgradable() MutexOption {
 
 // Semaphore returns a mutex that is shared by at most slots holds at a time. Each Hold has a Slot
 // from 0 to slots-1, e.g. the number of a GPU. Callers can pass different limits for the same name,
-// and each waits until its request fits. MutexAdmin.SetLimit limits them all. If slots is below 1,
+// and each waits until its request fits. Mutex.SetLimit limits them all. If slots is below 1,
 // locking fails with ErrInvalid.
-func (s *Session) Semaphore(name string, slots int, opts ...MutexOption) *Mutex {
-	m := s.Mutex(name, opts...)
+func (c *Client) Semaphore(name string, slots int, opts ...MutexOption) *Mutex {
+	m := c.Mutex(name, opts...)
 	m.units, m.capacity = max(m.units, 1), int64(slots)
 	if slots < 1 { // to the service, 0 means no limit
 		m.invalid = invalidf("a semaphore must have at least 1 slot, not %d", slots)
 	}
+	return m
+}
+
+// Semaphore is Client.Semaphore in this session.
+func (s *Session) Semaphore(name string, slots int, opts ...MutexOption) *Mutex {
+	m := s.client.Semaphore(name, slots, opts...)
+	m.session = s
 	return m
 }
 
@@ -55,14 +62,18 @@ func Take(n int) MutexOption {
 
 // Locks are several mutexes that are locked together.
 type Locks struct {
-	session *Session
+	client  *Client
+	session *Session // nil unless it is explicit
 	mutexes []*Mutex
 }
 
-// All combines up to 16 mutexes of this session, so that they are locked atomically. None is held
-// during the wait, so their order does not matter. The shortest WithWait of the mutexes applies.
+// Locks combines up to 16 mutexes, so that they are locked atomically. None is held during the wait, so
+// their order does not matter. The shortest WithWait of the mutexes applies, and the session options of all.
+func (c *Client) Locks(mutexes ...*Mutex) *Locks { return &Locks{client: c, mutexes: mutexes} }
+
+// All is Client.Locks with this session as the holder.
 func (s *Session) All(mutexes ...*Mutex) *Locks {
-	return &Locks{session: s, mutexes: mutexes}
+	return &Locks{client: s.client, session: s, mutexes: mutexes}
 }
 
 // Lock blocks until it holds all the mutexes. See Mutex.Lock.
@@ -134,11 +145,16 @@ func (h Holds) Guards() []Guard { return each(h, (*Hold).Guard) }
 
 // Unlock releases all holds in one commit. See Hold.Unlock.
 func (h Holds) Unlock(ctx context.Context) (err error) {
-	if len(h) == 1 {
+	switch len(h) {
+	case 0:
+		return nil
+	case 1:
 		return h[0].Unlock(ctx)
 	}
 	ctx, stop := grant.Outliving(ctx)
 	defer stop()
+	s := h[0].session
+	defer s.use()()
 	var held []*conclavev1.HoldRef
 	for _, hold := range h {
 		hold.grant.Settle(func() {
@@ -154,7 +170,6 @@ func (h Holds) Unlock(ctx context.Context) (err error) {
 	if len(held) == 0 {
 		return err
 	}
-	s := h[0].session
 	left := s.lease.Release(ctx, func(ctx context.Context, id *call.RequestID) error {
 		return s.releaseLocks(ctx, id, held)
 	}, each(held, func(ref *conclavev1.HoldRef) grant.QueueKey { return grant.MutexQueue(ref.GetName()) })...)
@@ -174,25 +189,37 @@ func (s *Session) releaseLocks(ctx context.Context, id *call.RequestID, holds []
 }
 
 func (l *Locks) acquire(ctx context.Context, wait bool) (_ Holds, err error) {
-	s := l.session
 	if len(l.mutexes) == 0 {
 		return nil, invalidf("no mutex was specified")
 	}
-	waited := s.client.observeWait(ctx, l.kind(), l.mutexes[0].name)
+	waited := l.client.observeWait(ctx, l.kind(), l.mutexes[0].name)
 	var first *Hold
 	defer func() { waited(first, err) }()
+	var opens []SessionOption
+	for _, m := range l.mutexes {
+		if opens = append(opens, m.opens...); m.invalid != nil {
+			return nil, m.invalid
+		}
+	}
+	holds, err := inSession(ctx, l.client, l.session, opens, func(s *Session) (Holds, error) { return l.request(ctx, s, wait) })
+	if err == nil {
+		first = holds[0]
+	}
+	return holds, err
+}
+
+// request locks the mutexes in a session.
+func (l *Locks) request(ctx context.Context, s *Session, wait bool) (Holds, error) {
 	req := &conclavev1.AcquireLocksRequest{
 		Namespace: s.client.namespaceAddress(),
 		LeaseId:   int64(s.id),
 		Ask:       s.lease.Asks.Add(1),
 		Keeps:     s.keptIn(ctx),
+		Separate:  s.shared(),
 	}
 	var delay, bound time.Duration
 	purpose := ""
 	for _, m := range l.mutexes {
-		if m.invalid != nil {
-			return nil, m.invalid
-		}
 		req.Parts = append(req.Parts, &conclavev1.LockPart{Name: m.name, Units: m.units, Room: m.capacity, Upgradable: m.upgradable})
 		delay = max(delay, m.lockDelay)
 		if bound == 0 || 0 < m.wait && m.wait < bound {
@@ -203,41 +230,21 @@ func (l *Locks) acquire(ctx context.Context, wait bool) (_ Holds, err error) {
 		}
 	}
 	req.LockDelay, req.Card = optional(delay), s.describe(purpose)
-	acquire := grant.Request[*conclavev1.AcquireLocksRequest, *conclavev1.AcquireLocksResponse]{
-		Session:     s.lease,
-		Key:         grant.QueueKey{Kind: conclavev1.Lost_KIND_MUTEX, Name: l.mutexes[0].name, Ask: req.Ask},
-		AlsoBlocked: each(l.mutexes, func(m *Mutex) grant.QueueKey { return grant.MutexQueue(m.name) }),
-		Method:      procedures.AcquireLocks,
-		Req:         req,
-		IDField:     &req.RequestId,
-		GiveBack: func(ctx context.Context, res *conclavev1.AcquireLocksResponse) error {
-			release := &conclavev1.ReleaseLocksRequest{Namespace: req.Namespace}
-			for _, key := range l.keys(res) {
-				release.Holds = append(release.Holds, &conclavev1.HoldRef{Name: key.Name, Slot: key.Slot, Token: key.Token})
-			}
-			_, err := call.Mutate(ctx, s.client.calls, procedures.ReleaseLocks, release, &release.RequestId)
-			return err
-		},
-	}
 	if wait {
-		acquire.Withdraw = func(ctx context.Context) error { return s.cancelLocks(ctx, req) }
 		if req.WaitForever = bound == 0; bound > 0 {
 			req.Wait = durationpb.New(bound)
 		}
 	}
-	// Undoing ends with the session, so this wait does too.
-	leave, entered := s.lease.Queues.EnterMutexes(ctx, each(req.GetParts(), (*conclavev1.LockPart).GetName))
-	defer leave()
-	if !entered {
-		return nil, acquire.Interrupted(ctx)
-	}
-	_, granted, err := acquire.Acquire(ctx, l.keys)
+	_, granted, err := grant.Request[*conclavev1.AcquireLocksRequest, *conclavev1.AcquireLocksResponse]{
+		Session: s.lease, Name: l.mutexes[0].name, Method: procedures.AcquireLocks, Req: req, IDField: &req.RequestId,
+		Waits: wait, Queues: s.asHolder(each(l.mutexes, func(m *Mutex) grant.QueueKey { return grant.MutexQueue(m.name) })...),
+	}.Acquire(ctx, l.keys)
 	if err != nil {
 		return nil, err
 	}
 	holds := make(Holds, len(l.mutexes))
 	for i, m := range l.mutexes {
-		holds[i] = m.held(s.tenure(granted[i]).observedAs(l.kind()))
+		holds[i] = m.held(s.keeping(granted[i]).observedAs(l.kind()))
 	}
 	for _, hold := range holds {
 		if err := hold.grant.Err(); err != nil {
@@ -245,7 +252,6 @@ func (l *Locks) acquire(ctx context.Context, wait bool) (_ Holds, err error) {
 			return nil, err
 		}
 	}
-	first = holds[0]
 	return holds, nil
 }
 
@@ -259,13 +265,4 @@ func (l *Locks) keys(res *conclavev1.AcquireLocksResponse) []grant.Key {
 		}
 	}
 	return keys
-}
-
-func (s *Session) cancelLocks(ctx context.Context, asked *conclavev1.AcquireLocksRequest) error {
-	req := &conclavev1.CancelLocksRequest{Namespace: asked.GetNamespace(), LeaseId: asked.GetLeaseId(), Ask: asked.GetAsk()}
-	for _, part := range asked.GetParts() {
-		req.Names = append(req.Names, part.GetName())
-	}
-	_, err := call.Mutate(ctx, s.client.calls, procedures.CancelLocks, req, &req.RequestId)
-	return err
 }

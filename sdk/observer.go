@@ -206,8 +206,9 @@ func (t tenure) observedAs(kind string) tenure {
 	return t
 }
 
-// sending adds the headers of the hook and the observer to a job that is about to be enqueued.
+// sending adds the mark of a handler, and the headers of the hook and the observer, to a job that is about to be enqueued.
 func (c *Client) sending(ctx context.Context, job *conclavev1.EnqueueRequest) (end func(error)) {
+	job.Continuing = isInHandler(ctx)
 	c.jobHeaders.AddHeaders(ctx, job)
 	if c.observer == nil {
 		return func(error) {}

@@ -270,7 +270,7 @@ func (cfg *config) resolveIdentity() error {
 // session is closed. Default: the SDK only logs an error.
 func WithExitOnLoss() Option { return optionFunc(func(cfg *config) { cfg.exitOnLoss = true }) }
 
-// WaitOption is an option of Session.Mutex, Campaign, Lead, Claim and Jobs.
+// WaitOption is an option of Mutex, Campaign, Lead, Claim and Jobs.
 type WaitOption interface {
 	MutexOption
 	CampaignOption
@@ -286,6 +286,7 @@ type waitOption time.Duration
 func (w waitOption) applyMutex(m *Mutex)            { m.wait = time.Duration(w) }
 func (w waitOption) applyCampaign(cfg *campaign)    { cfg.wait = time.Duration(w) }
 func (w waitOption) applyClaim(cfg *worker.Options) { cfg.Wait = time.Duration(w) }
+func (w waitOption) applyWork(cfg *workConfig)      { w.applyClaim(&cfg.claim) }
 
 // PriorityOption is an option of Enqueue, Campaign and Lead.
 type PriorityOption interface {

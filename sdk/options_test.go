@@ -10,7 +10,8 @@ import (
 )
 
 // The comment of each type of options lists them: there is no other place to look for what a call
-// can do. An option of several calls, such as WithWait, is in the lists of all of them.
+// can do. An option of several calls, such as WithWait, is in the lists of all of them, unless they
+// name its type, as in "any SessionOption".
 func TestOptionsAreListed(t *testing.T) {
 	entries, err := os.ReadDir(".")
 	if err != nil {
@@ -54,7 +55,9 @@ func TestOptionsAreListed(t *testing.T) {
 	var check func(typ, option string)
 	check = func(typ, option string) {
 		for _, part := range parts[typ] {
-			check(part, option)
+			if !strings.Contains(comments[part], "any "+typ) {
+				check(part, option)
+			}
 		}
 		if len(parts[typ]) == 0 && !strings.Contains(comments[typ], option) {
 			t.Errorf("the comment of %s does not name %s", typ, option)

@@ -1,11 +1,13 @@
 package conclave
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"iter"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/conclavehq/conclave/internal/api/procedures"
@@ -29,14 +31,19 @@ var (
 	ErrPartitionsChanged = fault.ErrPartitionsChanged
 )
 
-// Group is a group that this session can join for a share of its partitions.
+// Group is a group that the caller can join for a share of its partitions.
 type Group struct {
-	session    *Session
+	client     *Client
+	session    *Session // nil unless it is explicit
 	name       string
 	of, weight int
+
+	// Without a session, Do opens one with these options. member is the group in the latest.
+	opens  []SessionOption
+	member atomic.Pointer[Group]
 }
 
-// GroupOption configures a member of a group: Weight.
+// GroupOption configures a member of a group: Weight. Client.Partitions also takes any SessionOption.
 type GroupOption interface {
 	applyGroup(*Group)
 }
@@ -50,32 +57,58 @@ func (w groupWeight) applyGroup(g *Group) { g.weight = int(w) }
 
 // Partitions returns a handle for the named partition group, without contacting the cluster. The
 // argument of is the number of partitions: at most 4096, and the same for all members.
-func (s *Session) Partitions(name string, of int, opts ...GroupOption) *Group {
-	g := &Group{session: s, name: name, of: of, weight: 1}
+func (c *Client) Partitions(name string, of int, opts ...GroupOption) *Group {
+	g := &Group{client: c, name: name, of: of, weight: 1}
 	for _, opt := range opts {
 		opt.applyGroup(g)
 	}
 	return g
 }
 
-// Do joins the group and runs fn with the session's partitions. When they change, the context of fn
+// Partitions is Client.Partitions with this session as the member.
+func (s *Session) Partitions(name string, of int, opts ...GroupOption) *Group {
+	g := s.client.Partitions(name, of, opts...)
+	g.session = s
+	return g
+}
+
+// Do joins the group and runs fn with the member's partitions. When they change, the context of fn
 // ends. Once fn has returned, Do ignores its error and calls it again with the new ones. No partition
-// is reassigned before that. While the session has none, fn does not run.
+// is reassigned before that. While the member has none, fn does not run.
 //
 // If fn returns before a change, Do leaves the group and returns its error. It also ends with ctx,
-// with the session, and if an administrator removes the session from the group; the *Error of a loss
-// matches ErrLost. An error matches ErrNotStarted if fn has never run. A failure to leave is logged,
-// and retried.
+// with an explicit session, and if an administrator removes the member; the *Error of a loss
+// matches ErrLost. Without an explicit session, each call is a member of its own, and joins again after an
+// outage. An error matches ErrNotStarted if fn has never run. A failure to leave is logged, and retried.
 func (g *Group) Do(ctx context.Context, fn func(ctx context.Context, mine Partitions) error) (err error) {
 	ran := false
-	defer func() {
-		if !ran {
-			err = notStarted(err)
-		}
-	}()
+	run := func(ctx context.Context, mine Partitions) error {
+		ran = true
+		return fn(ctx, mine)
+	}
+	switch {
+	case g.session == nil:
+		err = g.client.inOwnSessions(ctx, g.opens, func(s *Session) error {
+			member := s.Partitions(g.name, g.of, Weight(g.weight))
+			g.member.Store(member)
+			return member.serve(ctx, run)
+		})
+	case len(g.opens) > 0:
+		err = withOp(errSessionOption, "join group %q", g.name)
+	default:
+		err = g.serve(ctx, run)
+	}
+	if !ran {
+		return notStarted(err)
+	}
+	return err
+}
+
+// serve is Do in the group's session.
+func (g *Group) serve(ctx context.Context, fn func(ctx context.Context, mine Partitions) error) (err error) {
 	// The service accepts a second join after a break, but the first Do has yet to leave.
 	if _, running := g.session.groups.LoadOrStore(g.name, nil); running {
-		return withOp(&Error{Reason: "ALREADY_HELD", Message: "this session is already a member"}, "join group %q", g.name)
+		return withOp(&Error{Reason: fault.AlreadyHeld, Message: "this session is already a member"}, "join group %q", g.name)
 	}
 	defer g.session.groups.Delete(g.name)
 	if err := g.join(ctx); err != nil {
@@ -87,7 +120,7 @@ func (g *Group) Do(ctx context.Context, fn func(ctx context.Context, mine Partit
 		}
 		bounded, cancel := context.WithTimeout(context.WithoutCancel(ctx), grant.ReleaseTimeout)
 		defer cancel()
-		switch left := withOp(g.depart(bounded), "leave group %q", g.name); {
+		switch left := withOp(g.session.lease.Release(bounded, g.leave, g.queueKey()), "leave group %q", g.name); {
 		case left != nil && !fault.IsLoss(left):
 			g.session.client.calls.Warnings.Warn(releaseFailed, "session", g.session.id, "error", left)
 		case err == nil:
@@ -100,20 +133,21 @@ func (g *Group) Do(ctx context.Context, fn func(ctx context.Context, mine Partit
 		if err != nil {
 			return withOp(err, "get the partitions of %q", g.name)
 		}
-		run := func(ctx context.Context, mine Partitions) error {
-			ran = true
-			return fn(ctx, mine)
-		}
-		if changed, err := g.work(ctx, share, t, &timeout, run); !changed {
+		if changed, err := g.work(ctx, share, t, &timeout, fn); !changed {
 			return err
 		}
 	}
 }
 
 // Confirm returns an error that matches ErrNotHeld if the session is not a member. A function of Do that
-// is slow to return after a change can use it to learn of a break.
-func (g *Group) Confirm(ctx context.Context) error {
-	_, err := g.session.shareOf(ctx, g.name)
+// is slow to return after a change can use it to learn of a break. Without an explicit session, it
+// checks the member that has joined last through g.
+func (g *Group) Confirm(ctx context.Context) (err error) {
+	if s := cmp.Or(g.member.Load(), g).session; s != nil {
+		_, err = s.shareOf(ctx, g.name)
+	} else {
+		err = &Error{Reason: fault.NotHeld, Message: "it has not joined"}
+	}
 	return withOp(err, "confirm the membership of %q", g.name)
 }
 
@@ -208,40 +242,14 @@ func (g *Group) join(ctx context.Context) error {
 		Namespace: s.client.namespaceAddress(), Name: g.name, Of: uint32(narrow(g.of)), Weight: uint32(narrow(g.weight)), LeaseId: int64(s.id), Card: s.describe(""),
 	}
 	_, err := grant.Request[*conclavev1.JoinGroupRequest, *conclavev1.JoinGroupResponse]{
-		Session: s.lease, Key: g.queueKey(), Method: procedures.JoinGroup, Req: req, IDField: &req.RequestId,
-		GiveBack: func(ctx context.Context, _ *conclavev1.JoinGroupResponse) error {
-			return s.lease.Release(ctx, g.leave, g.queueKey())
-		},
+		Session: s.lease, Name: g.name, Method: procedures.JoinGroup, Req: req, IDField: &req.RequestId, Queues: []grant.QueueKey{g.queueKey()},
+		Revert: func(ctx context.Context) error { return s.lease.Release(ctx, g.leave, g.queueKey()) },
 	}.Do(ctx)
 	return err
 }
 
 func (g *Group) queueKey() grant.QueueKey {
 	return grant.QueueKey{Kind: conclavev1.Lost_KIND_PARTITIONS, Name: g.name}
-}
-
-// depart leaves the group, in the background if ctx ends first. The request would end a later
-// membership too, so the session's next join waits for its response.
-func (g *Group) depart(ctx context.Context) error {
-	s := g.session
-	if !s.lease.Queues.Enter(s.lease.Ctx, g.queueKey()) {
-		return nil // the membership ends with the session
-	}
-	undone, left := s.lease.Queues.Abandon(g.queueKey()), make(chan error, 1)
-	leave := func() {
-		defer undone()
-		left <- s.lease.Release(s.lease.Ctx, g.leave, g.queueKey())
-	}
-	if !s.lease.Start(leave) {
-		undone()
-		return nil
-	}
-	select {
-	case err := <-left:
-		return err
-	case <-ctx.Done():
-		return s.client.calls.Interrupted(ctx, nil, true)
-	}
 }
 
 func (g *Group) leave(ctx context.Context, id *call.RequestID) error {
@@ -306,7 +314,7 @@ type GroupMember struct {
 	Card  Card
 }
 
-// GroupAdmin inspects and administers a partition group. To join it, use Session.Partitions.
+// GroupAdmin inspects and administers a partition group. To join it, use Client.Partitions.
 type GroupAdmin struct {
 	client *Client
 	name   string

@@ -72,8 +72,8 @@ var (
 	// RetryAfter is the time until it expires unless it is renewed. A lock delay, a limit or
 	// an earlier waiter can also block a mutex that has no holder.
 	ErrHeld = fault.NewSentinel("held by another session", "HELD", "LOCK_DELAY")
-	// ErrAlreadyHeld means that the caller's session has the mutex or election;
-	// Token is its token.
+	// ErrAlreadyHeld means that the caller's explicit session has the mutex or election. Goroutines that
+	// must exclude each other use Client.Mutex or Client.Election.
 	ErrAlreadyHeld = fault.NewSentinel("already held by this session", "ALREADY_HELD")
 	// ErrAlreadyWaiting means that the caller's session is already in that wait queue.
 	ErrAlreadyWaiting = fault.NewSentinel("this session is already waiting for it", "ALREADY_WAITING")

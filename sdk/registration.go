@@ -1,12 +1,12 @@
 package conclave
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"slices"
 	"sync"
 
-	"github.com/conclavehq/conclave/internal/api/procedures"
 	"github.com/conclavehq/conclave/internal/pause"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
 	"github.com/conclavehq/conclave/sdk/internal/call"
@@ -16,9 +16,10 @@ import (
 
 const registeredAgain = "another client deregistered it, and it has been registered again"
 
-// Registration is an instance registered by this session.
+// Registration is an instance that this process has registered.
 type Registration struct {
-	session  *Session
+	client   *Client
+	keeper   *keeper // nil in an explicit session
 	watching sync.Once
 	ctx      context.Context
 	cancel   context.CancelCauseFunc
@@ -28,6 +29,7 @@ type Registration struct {
 	updating chan struct{}
 
 	mu       sync.Mutex // protects the following
+	session  *Session   // changes only if there is a keeper
 	instance Instance
 	ownDrain bool // the last status that r requested is InstanceDraining
 }
@@ -35,6 +37,7 @@ type Registration struct {
 func newRegistration(s *Session, instance Instance) *Registration {
 	ctx, cancel := context.WithCancelCause(s.lease.Ctx)
 	return &Registration{
+		client:   s.client,
 		session:  s,
 		ctx:      grant.Live(ctx, func() { s.lease.Deadline.Passed() }),
 		cancel:   cancel,
@@ -44,13 +47,23 @@ func newRegistration(s *Session, instance Instance) *Registration {
 	}
 }
 
-// Instance returns the last known state of the instance. It includes changes by others
-// once Context or KeepChecked has been called.
+// Instance returns the last known state of the instance. Changes by others show within a third of the TTL;
+// in an explicit session, only once Context or KeepChecked has been called.
 func (r *Registration) Instance() Instance {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.instance
 }
+
+// owner returns the session of the latest registration.
+func (r *Registration) owner() *Session {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.session
+}
+
+// isRemoved reports whether the error of a session's request shows that it no longer has the instance.
+func isRemoved(err error) bool { return fault.Is(err, "INSTANCE_NOT_FOUND", "INSTANCE_EXISTS") }
 
 // observe records a state of the instance, unless a later one is known.
 func (r *Registration) observe(now Instance) {
@@ -65,10 +78,15 @@ func (r *Registration) observe(now Instance) {
 	r.instance = now
 }
 
-// Context is done when the instance is deregistered, by any client, or the session ends; context.Cause
-// returns the reason. The first call opens a stream to watch for that, and for changes by others.
-// Without read permission for the service, it checks once per renewal interval instead.
+// Context is done when the instance is deregistered, by any client, or the client is closed; context.Cause
+// returns the reason.
+//
+// In an explicit session, it also ends with that. The first call then opens a stream to watch for a removal, and
+// for changes by others. Without read permission for the service, it checks once per renewal interval instead.
 func (r *Registration) Context() context.Context {
+	if r.keeper != nil {
+		return r.ctx
+	}
 	r.watching.Do(func() {
 		if !r.session.lease.Start(r.watch) {
 			r.cancel(r.session.lease.Err())
@@ -81,6 +99,9 @@ func (r *Registration) Context() context.Context {
 // is gone. While an administrator's drain is in effect, the status stays
 // InstanceDraining, as Instance shows afterwards.
 func (r *Registration) Update(ctx context.Context, opts ...UpdateOption) error {
+	if r.keeper != nil {
+		return r.updateKept(ctx, opts)
+	}
 	return r.exclusively(ctx, func() error { return r.update(ctx, opts...) })
 }
 
@@ -105,21 +126,30 @@ func (r *Registration) update(ctx context.Context, opts ...UpdateOption) error {
 	}
 	status := InstanceStatus(req.GetStatus())
 	r.mu.Lock()
-	own := r.instance
+	own, s := r.instance, r.session
 	if status == InstanceDraining && own.Status != InstanceDraining {
 		r.ownDrain = true
+	} else if r.keeper != nil && status != 0 && status != InstanceDraining {
+		r.ownDrain = false
 	}
 	r.mu.Unlock()
-	if r.superseded() {
+	if r.keeper != nil {
+		if ended := cmp.Or(context.Cause(r.ctx), s.lease.Err()); ended != nil {
+			return withOp(ended, "update %s of service %q", own.ID, own.Service)
+		}
+		var stop func()
+		ctx, stop = call.Joined(ctx, s.lease.Ctx)
+		defer stop()
+	} else if r.superseded() {
 		return withOp(&Error{Reason: "INSTANCE_NOT_FOUND", Message: registeredAgain}, "update %s of service %q", own.ID, own.Service)
 	}
-	now, err := r.session.client.updateInstance(ctx, own.Service, own.ID, r.session.id, opts)
+	now, err := r.client.updateInstance(ctx, own.Service, own.ID, s.id, opts)
 	if err != nil {
 		return err
 	}
 	r.observe(now)
 	if status != 0 && now.Status != status {
-		r.session.client.calls.Log.Warn("registry: the status is unchanged because an administrator drained the instance",
+		r.client.calls.Log.Warn("registry: the status is unchanged because an administrator drained the instance",
 			"service", own.Service, "instance", own.ID, "requested", status)
 	}
 	return nil
@@ -136,12 +166,15 @@ func (r *Registration) Drain(ctx context.Context) error {
 // the same ID alone.
 func (r *Registration) Deregister(ctx context.Context) error {
 	r.cancel(&Error{Reason: fault.Released, Message: "the instance is deregistered"})
+	if r.keeper != nil {
+		return r.deregisterKept(ctx)
+	}
 	own := r.Instance()
 	if r.superseded() {
 		return nil
 	}
-	err := r.session.client.deregisterInstance(ctx, own.Service, own.ID, r.session.id)
-	if fault.Is(err, "INSTANCE_NOT_FOUND", "INSTANCE_EXISTS") {
+	err := r.client.deregisterInstance(ctx, own.Service, own.ID, r.session.id)
+	if isRemoved(err) {
 		return nil
 	}
 	return err
@@ -151,10 +184,10 @@ func (r *Registration) Deregister(ctx context.Context) error {
 func (r *Registration) watch() {
 	own := r.Instance()
 	open := func() *conclavev1.WatchInstancesRequest {
-		return &conclavev1.WatchInstancesRequest{Namespace: r.session.client.namespaceAddress(), Service: own.Service}
+		return &conclavev1.WatchInstancesRequest{Namespace: r.client.namespaceAddress(), Service: own.Service}
 	}
 	for failures := (call.Backoff{}); r.ctx.Err() == nil; pause.For(r.ctx, failures.Next(0)) {
-		err := call.Follow(r.ctx, r.session.client.calls, (*call.Streams).WatchInstances, open, func(res *conclavev1.WatchInstancesResponse) bool {
+		err := call.Follow(r.ctx, r.client.calls, (*call.Streams).WatchInstances, open, func(res *conclavev1.WatchInstancesResponse) bool {
 			failures.Reset()
 			if cause := r.lossIn(res, own); cause != nil {
 				r.cancel(cause)
@@ -166,7 +199,7 @@ func (r *Registration) watch() {
 			err = r.poll(own)
 		}
 		if err != nil && r.ctx.Err() == nil {
-			r.session.client.calls.Log.Warn("registry: watching an instance failed", "service", own.Service, "instance", own.ID, "error", err)
+			r.client.calls.Log.Warn("registry: watching an instance failed", "service", own.Service, "instance", own.ID, "error", err)
 		}
 	}
 }
@@ -175,9 +208,9 @@ func (r *Registration) watch() {
 // nothing, and fails unless the session still has the instance.
 func (r *Registration) poll(own Instance) error {
 	for pause.For(r.ctx, r.session.lease.TTL/3) {
-		now, err := r.session.client.updateInstance(r.ctx, own.Service, own.ID, r.session.id, nil)
+		now, err := r.client.updateInstance(r.ctx, own.Service, own.ID, r.session.id, nil)
 		switch {
-		case fault.Is(err, "INSTANCE_NOT_FOUND", "INSTANCE_EXISTS"), err == nil && now.Created != own.Created:
+		case isRemoved(err), err == nil && now.Created != own.Created:
 			r.cancel(&Error{Reason: fault.Lost, Message: "another client deregistered it"})
 		case err != nil:
 			return err
@@ -275,7 +308,7 @@ func (r *Registration) takeOver(earlier *Registration) {
 // again. The service cannot tell requests for the two apart.
 func (r *Registration) superseded() bool {
 	own := r.Instance()
-	latest := r.session.client.registrations.get(instanceName{own.Service, own.ID})
+	latest := r.client.registrations.get(instanceName{own.Service, own.ID})
 	return latest != nil && latest.session == r.session && latest.Instance().Created != own.Created
 }
 
@@ -315,11 +348,14 @@ func (c *Client) keptLapsed(ctx context.Context) (kept []int64, ended bool) {
 	return kept, ended
 }
 
+// registerFunc sends a registration with a new request ID.
+type registerFunc func(*conclavev1.RegisterInstanceRequest) (*conclavev1.RegisterInstanceResponse, error)
+
 // replaceLapsed repeats a registration that was rejected with exists, in case a lapsed session owns the instance.
-func (c *Client) replaceLapsed(ctx context.Context, req *conclavev1.RegisterInstanceRequest, exists error) (*conclavev1.RegisterInstanceResponse, error) {
+func (c *Client) replaceLapsed(ctx context.Context, req *conclavev1.RegisterInstanceRequest, exists error, send registerFunc) (*conclavev1.RegisterInstanceResponse, error) {
 	kept, ended := c.keptLapsed(ctx)
 	for req.FormerLeaseIds = range slices.Chunk(kept, maxFormerSessions) {
-		res, err := call.Mutate(ctx, c.calls, procedures.RegisterInstance, req, &req.RequestId)
+		res, err := send(req)
 		if !fault.Is(err, "INSTANCE_EXISTS") {
 			return res, err
 		}
@@ -328,5 +364,5 @@ func (c *Client) replaceLapsed(ctx context.Context, req *conclavev1.RegisterInst
 		return nil, exists
 	}
 	req.FormerLeaseIds = nil
-	return call.Mutate(ctx, c.calls, procedures.RegisterInstance, req, &req.RequestId)
+	return send(req)
 }

@@ -16,8 +16,16 @@ const ttlDefault = 10 * time.Second
 
 // SessionOption configures a session. Options: WithGrace, WithIdentity,
 // WithLabels, WithLeaseID, WithPurpose, WithReleaseOnDisconnect and WithTTL.
+//
+// A call that takes no session also accepts them, for the session that the client opens. Calls with the
+// same options share one.
 type SessionOption interface {
-	RunOption
+	BarrierOption
+	CampaignOption
+	GroupOption
+	MutexOption
+	RegisterOption
+	WorkOption
 	applySession(*sessionConfig)
 }
 
@@ -32,7 +40,13 @@ type sessionConfig struct {
 
 type sessionOptionFunc func(*sessionConfig)
 
-func (f sessionOptionFunc) applySession(cfg *sessionConfig) { f(cfg) }
+func (f sessionOptionFunc) applySession(cfg *sessionConfig)   { f(cfg) }
+func (f sessionOptionFunc) applyBarrier(b *Barrier)           { b.opens = append(b.opens, f) }
+func (f sessionOptionFunc) applyCampaign(cfg *campaign)       { cfg.opens = append(cfg.opens, f) }
+func (f sessionOptionFunc) applyGroup(g *Group)               { g.opens = append(g.opens, f) }
+func (f sessionOptionFunc) applyMutex(m *Mutex)               { m.opens = append(m.opens, f) }
+func (f sessionOptionFunc) applyRegister(cfg *registerConfig) { cfg.opens = append(cfg.opens, f) }
+func (f sessionOptionFunc) applyWork(cfg *workConfig)         { cfg.opens = append(cfg.opens, f) }
 
 // newSessionConfig applies opts to the defaults, which describe this process.
 func newSessionConfig(opts []SessionOption) *sessionConfig {
@@ -87,22 +101,25 @@ func WithLeaseID(id LeaseID) SessionOption {
 // PurposeOption is an option of sessions, mutexes, campaigns and claims.
 type PurposeOption interface {
 	SessionOption
-	MutexOption
-	CampaignOption
 	ClaimOption
 }
 
 // WithPurpose sets the purpose of a session, hold, candidacy or claim, e.g.
 // "invoice run 2026-11". It defaults to the session's purpose, which defaults to
 // empty.
-func WithPurpose(purpose string) PurposeOption { return purposeOption(purpose) }
+func WithPurpose(purpose string) PurposeOption {
+	return purposeOption{func(cfg *sessionConfig) { cfg.card.Purpose = purpose }, purpose}
+}
 
-type purposeOption string
+type purposeOption struct {
+	sessionOptionFunc
+	purpose string
+}
 
-func (p purposeOption) applySession(cfg *sessionConfig) { cfg.card.Purpose = string(p) }
-func (p purposeOption) applyMutex(m *Mutex)             { m.purpose = string(p) }
-func (p purposeOption) applyCampaign(cfg *campaign)     { cfg.purpose = string(p) }
-func (p purposeOption) applyClaim(cfg *worker.Options)  { cfg.Purpose = string(p) }
+func (p purposeOption) applyMutex(m *Mutex)            { m.purpose = p.purpose }
+func (p purposeOption) applyCampaign(cfg *campaign)    { cfg.purpose = p.purpose }
+func (p purposeOption) applyClaim(cfg *worker.Options) { cfg.Purpose = p.purpose }
+func (p purposeOption) applyWork(cfg *workConfig)      { p.applyClaim(&cfg.claim) }
 
 const minDisconnectGrace = leases.MinGraceMs * time.Millisecond
 
@@ -123,13 +140,16 @@ type DisconnectOption interface {
 //
 // Given to Dial, it is the default for the client's sessions. It has no effect on GrantLease and AttachSession, and
 // AttachSession cannot take such a session over. Default: 0, which turns it off.
-func WithReleaseOnDisconnect(d time.Duration) DisconnectOption { return disconnectOption(d) }
+func WithReleaseOnDisconnect(d time.Duration) DisconnectOption {
+	return disconnectOption{func(cfg *sessionConfig) { cfg.disconnect = &d }, d}
+}
 
-type disconnectOption time.Duration
+type disconnectOption struct {
+	sessionOptionFunc
+	grace time.Duration
+}
 
-func (d disconnectOption) apply(cfg *config)               { cfg.disconnect = time.Duration(d) }
-func (d disconnectOption) applySession(cfg *sessionConfig) { cfg.disconnect = new(time.Duration(d)) }
-func (disconnectOption) runOption()                        {}
+func (d disconnectOption) apply(cfg *config) { cfg.disconnect = d.grace }
 
 // disconnectGrace returns the grace period of a new session, or 0 if it has none.
 func (c *Client) disconnectGrace(cfg *sessionConfig) (time.Duration, error) {

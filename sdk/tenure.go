@@ -27,6 +27,12 @@ type tenure struct {
 // fenced describes a tenure to package sqlfence. The alias keeps the embedded field unexported.
 type fenced = fencing.Source
 
+// keeping returns the tenure of a hold or term, which keeps a shared session open until its release.
+func (s *Session) keeping(of *grant.Grant) tenure {
+	of.Settled = s.use()
+	return s.tenure(of)
+}
+
 func (s *Session) tenure(of *grant.Grant) tenure {
 	return tenure{fenced: fencing.NewSource(of, nil), session: s, grant: of}
 }
@@ -40,6 +46,14 @@ func (t *tenure) Context() context.Context { return t.grant.Ctx }
 // Held reports whether the grant is current as far as this process knows; it
 // sends nothing.
 func (t *tenure) Held() bool { return t.grant.Ctx.Err() == nil }
+
+// Remaining returns how long the grant lasts if no further renewal of its session is acknowledged.
+func (t *tenure) Remaining() time.Duration {
+	if !t.Held() {
+		return 0
+	}
+	return t.session.Remaining()
+}
 
 // runUnder calls fn with a context that also ends with the tenures, and leave afterwards. It returns the
 // error for the application, and the loss that is part of it, if any.
@@ -75,7 +89,7 @@ func runUnder(ctx context.Context, fn, leave func(context.Context) error, all ..
 	return err, nil
 }
 
-// GraceOption is an option of Work, Lead and Session.Mutex.
+// GraceOption is an option of Work, Lead and Mutex.
 type GraceOption interface {
 	WorkOption
 	CampaignOption

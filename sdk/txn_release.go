@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"sync"
 
 	"google.golang.org/protobuf/proto"
 
@@ -58,8 +59,11 @@ func (t *Txn) send(ctx context.Context, req *conclavev1.TxnRequest) (*conclavev1
 		return call.Mutate(ctx, t.client.calls, procedures.Txn, req, &req.RequestId)
 	}
 	s := all[0].session
-	if slices.ContainsFunc(all, func(r txnRelease) bool { return r.session != s }) {
-		return nil, invalidf("the holds and terms that it ends must belong to one session")
+	for _, r := range all {
+		if r.session != s && (r.session.client != s.client || !r.session.shared() || !s.shared()) {
+			return nil, invalidf("the holds and terms that it ends must belong to one session, or to one client's calls without a session")
+		}
+		defer r.session.use()()
 	}
 	ctx, stop := grant.Outliving(ctx)
 	defer stop()
@@ -74,6 +78,7 @@ func (t *Txn) send(ctx context.Context, req *conclavev1.TxnRequest) (*conclavev1
 		if r.grant.Err() != nil { // Unlock reports the loss, too
 			r.grant.CodeEnded()
 			r.grant.ReleaseLost(r.leave)
+			r.grant.Settled()
 			continue
 		}
 		r.grant.Settle(func() {
@@ -88,7 +93,7 @@ func (t *Txn) send(ctx context.Context, req *conclavev1.TxnRequest) (*conclavev1
 	leaveRest := func(ctx context.Context, res *conclavev1.TxnResponse) (loss error) {
 		for _, e := range ending {
 			if !slices.ContainsFunc(all, func(r txnRelease) bool { return r.tenure == e.tenure && ran(r.op, ops, res) }) {
-				if err := s.lease.Release(ctx, e.leave, e.queueKey()); fault.IsLoss(err) {
+				if err := e.session.lease.Release(ctx, e.leave, e.queueKey()); fault.IsLoss(err) {
 					loss = err
 				}
 			}
@@ -107,7 +112,8 @@ func (t *Txn) send(ctx context.Context, req *conclavev1.TxnRequest) (*conclavev1
 		return res, explained(err, loss)
 	}
 	// A second release could end another count of a reentrant hold, so learn the outcome first.
-	resolve := func() error {
+	// If the first session ends meanwhile, the error gives up the others.
+	resolve := sync.OnceValue(func() error {
 		defer id.End()
 		res, err := call.MutateAs(s.lease.Ctx, t.client.calls, id, procedures.Txn, req, &req.RequestId)
 		if err == nil || fault.IsOutcome(err) {
@@ -115,8 +121,12 @@ func (t *Txn) send(ctx context.Context, req *conclavev1.TxnRequest) (*conclavev1
 			return nil
 		}
 		return err
+	})
+	started := false
+	for _, e := range ending {
+		started = e.session.lease.ReleaseInBackground(resolve, e.queueKey()) || started
 	}
-	if !s.lease.ReleaseInBackground(resolve, each(ending, txnRelease.queueKey)...) {
+	if !started {
 		id.End()
 	}
 	return nil, err

@@ -3,6 +3,7 @@ package conclave
 import (
 	"context"
 	"errors"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -55,9 +56,9 @@ func rejectingNode(reasons ...conclavev1.ErrorReason) (node *fakeNode, canceled 
 			}
 			return nil, refused(reason)
 		},
-		cancel: func(*conclavev1.CancelAcquireRequest) (*conclavev1.CancelAcquireResponse, error) {
+		cancel: func(*conclavev1.CancelRequestRequest) (*conclavev1.CancelRequestResponse, error) {
 			canceled.Store(true)
-			return &conclavev1.CancelAcquireResponse{}, nil
+			return &conclavev1.CancelRequestResponse{}, nil
 		},
 	}, canceled
 }
@@ -107,29 +108,63 @@ func TestTryLockWhoseRetryIsRejectedHasAnUnknownOutcome(t *testing.T) {
 	}
 }
 
-func TestGrantIsGivenBackAfterAFullDisk(t *testing.T) {
-	l := newLine()
+// The service stores a cancellation also at a limit, but a node may reject it for a while.
+func TestCancellationIsRetried(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
-	var attempts atomic.Int32
-	node := &fakeNode{release: l.release}
-	node.acquire = func(call context.Context, _ *conclavev1.AcquireMutexRequest) (*conclavev1.AcquireMutexResponse, error) {
-		switch attempts.Add(1) {
-		case 1:
+	var cancels atomic.Int32
+	node := &fakeNode{
+		acquire: func(call context.Context, _ *conclavev1.AcquireMutexRequest) (*conclavev1.AcquireMutexResponse, error) {
 			cancel()
 			<-call.Done()
 			return nil, call.Err()
-		case 2:
-			return nil, refused(conclavev1.ErrorReason_ERROR_REASON_NO_SPACE)
+		},
+		cancel: func(*conclavev1.CancelRequestRequest) (*conclavev1.CancelRequestResponse, error) {
+			if cancels.Add(1) == 1 {
+				return nil, refused(conclavev1.ErrorReason_ERROR_REASON_OUTCOME_UNKNOWN)
+			}
+			return &conclavev1.CancelRequestResponse{}, nil
+		},
+	}
+	s := session(t, dial(t, []string{node.serve(t)}))
+	if _, err := s.Mutex("a").TryLock(ctx); !errors.Is(err, context.Canceled) || cancels.Load() != 2 || s.lease.Err() != nil {
+		t.Errorf("got %v after %d cancellations, and the session has %v", err, cancels.Load(), s.lease.Err())
+	}
+}
+
+// A node of 0.7.0 ignores the field separate.
+func TestOldNodeSeparatesNoCallers(t *testing.T) {
+	node := &fakeNode{release: newLine().release}
+	var held atomic.Bool
+	node.acquire = func(_ context.Context, req *conclavev1.AcquireMutexRequest) (*conclavev1.AcquireMutexResponse, error) {
+		if held.Swap(true) && !req.GetReentrant() {
+			return nil, refused(conclavev1.ErrorReason_ERROR_REASON_ALREADY_HELD)
 		}
 		return &conclavev1.AcquireMutexResponse{Token: 7, Count: 1}, nil
 	}
-	if _, err := session(t, dial(t, []string{node.serve(t)})).Mutex("a").TryLock(ctx); !errors.Is(err, context.Canceled) {
-		t.Errorf("got %v", err)
+	m := dial(t, []string{node.serve(t)}).Mutex("a", Reentrant())
+	if _, err := m.Lock(t.Context()); err != nil {
+		t.Fatal(err)
 	}
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if len(l.released) != 1 {
-		t.Errorf("released %v, want the grant 7", l.released)
+	if _, err := m.Lock(t.Context()); !errors.Is(err, ErrNotUpgraded) || !strings.Contains(err.Error(), "finalize") {
+		t.Errorf("the second caller got %v", err)
+	}
+}
+
+// The outer hold has ended on the server, and the session's next holder is another goroutine.
+func TestReentryOfAnotherHoldIsUndone(t *testing.T) {
+	node, canceled := rejectingNode()
+	var calls atomic.Int64
+	node.acquire = func(context.Context, *conclavev1.AcquireMutexRequest) (*conclavev1.AcquireMutexResponse, error) {
+		n := calls.Add(1)
+		return &conclavev1.AcquireMutexResponse{Token: n, Count: n}, nil
+	}
+	m := session(t, dial(t, []string{node.serve(t)})).Mutex("a", Reentrant())
+	outer, err := m.Lock(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, err := m.Lock(outer.Context()); !errors.Is(err, ErrAlreadyHeld) || !canceled.Load() {
+		t.Errorf("got %v; the request was canceled: %t", err, canceled.Load())
 	}
 }

@@ -3,8 +3,9 @@ package conclave
 import (
 	"context"
 	"errors"
+	"slices"
+	"strings"
 	"sync"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -94,22 +95,16 @@ func TestWaitLeavesANodeThatFailsOthers(t *testing.T) {
 	}
 }
 
-func TestEndedContextGivesThePlaceUp(t *testing.T) {
+// Promise R12
+func TestEndedContextCancelsTheRequest(t *testing.T) {
 	l := newLine()
-	var cancels, canceled atomic.Int32
+	var canceled []string
 	node := &fakeNode{acquire: l.acquire, release: l.release}
-	node.cancel = func(req *conclavev1.CancelAcquireRequest) (*conclavev1.CancelAcquireResponse, error) {
-		if cancels.Add(1) != 2 {
-			// The request to be canceled has not been committed yet, or it is gone: the client
-			// repeats the cancel until it has the request's response.
-			return nil, refusal(connect.CodeNotFound, &conclavev1.ErrorInfo{Reason: conclavev1.ErrorReason_ERROR_REASON_TICKET_NOT_FOUND})
-		}
-		if req.GetName() != "a" || req.GetLeaseId() != 1 {
-			t.Errorf("%v", req)
-		}
-		canceled.Add(1)
-		close(l.canceled)
-		return &conclavev1.CancelAcquireResponse{}, nil
+	node.cancel = func(req *conclavev1.CancelRequestRequest) (*conclavev1.CancelRequestResponse, error) {
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		canceled = append(canceled, req.GetRequest().GetClient())
+		return &conclavev1.CancelRequestResponse{}, nil
 	}
 	s := session(t, dial(t, []string{node.serve(t)}))
 
@@ -122,36 +117,36 @@ func TestEndedContextGivesThePlaceUp(t *testing.T) {
 	if !errors.Is(err, context.Canceled) || errors.Is(err, ErrOutcomeUnknown) {
 		t.Errorf("%v", err)
 	}
-	if canceled.Load() != 1 || len(l.released) != 0 {
-		t.Errorf("%d of %d cancels took effect, released %v", canceled.Load(), cancels.Load(), l.released)
+	if asked := l.askers(); len(asked) != 1 || !slices.Equal(canceled, asked) || len(l.released) != 0 {
+		t.Errorf("requested %q, canceled %q, released %v", asked, canceled, l.released)
 	}
 }
 
-func TestGrantThatComesTooLateIsGivenBack(t *testing.T) {
-	l := newLine()
-	node := &fakeNode{acquire: l.acquire, release: l.release}
-	node.cancel = func(*conclavev1.CancelAcquireRequest) (*conclavev1.CancelAcquireResponse, error) {
-		select {
-		case <-l.granted:
-		default:
-			close(l.granted)
+// The CLI's wrappers rely on the revocation.
+func TestSessionThatCannotCancelIsLostAndRevocable(t *testing.T) {
+	for _, rejection := range []error{
+		refused(conclavev1.ErrorReason_ERROR_REASON_NOT_UPGRADED),
+		refused(conclavev1.ErrorReason_ERROR_REASON_WRONG_STATE),
+		connect.NewError(connect.CodeUnimplemented, errors.New("no")),
+	} {
+		l := newLine()
+		node := &fakeNode{acquire: l.acquire}
+		node.cancel = func(*conclavev1.CancelRequestRequest) (*conclavev1.CancelRequestResponse, error) {
+			return nil, rejection
 		}
-		return nil, refusal(connect.CodeNotFound, &conclavev1.ErrorInfo{Reason: conclavev1.ErrorReason_ERROR_REASON_TICKET_NOT_FOUND})
-	}
-	s := session(t, dial(t, []string{node.serve(t)}))
-
-	ctx, cancel := context.WithCancel(t.Context())
-	go func() {
-		<-l.arrived
-		cancel()
-	}()
-	if _, err := s.Mutex("a").Lock(ctx); !errors.Is(err, context.Canceled) {
-		t.Errorf("%v", err)
-	}
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if len(l.released) != 1 || l.released[0] != 7 {
-		t.Errorf("released %v, want the late grant 7", l.released)
+		s := session(t, dial(t, []string{node.serve(t)}))
+		ctx, cancel := context.WithCancel(t.Context())
+		go func() {
+			<-l.arrived
+			cancel()
+		}()
+		_, err := s.Mutex("a").Lock(ctx)
+		if lost := s.lease.Err(); !errors.Is(err, context.Canceled) || !errors.Is(lost, ErrSessionLost) || !strings.Contains(lost.Error(), "finalize") {
+			t.Errorf("%v: Lock returned %v, and the session has %v", rejection, err, lost)
+		}
+		if err := s.Close(t.Context()); err != nil || node.revoked.Load() != 1 {
+			t.Errorf("%v: Close returned %v after %d revocations", rejection, err, node.revoked.Load())
+		}
 	}
 }
 
@@ -161,14 +156,14 @@ func TestAbandonedPlaceIsGivenUpInTheBackground(t *testing.T) {
 	l := newLine()
 	answer := make(chan struct{})
 	node := &fakeNode{acquire: l.acquire, release: l.release}
-	node.cancel = func(*conclavev1.CancelAcquireRequest) (*conclavev1.CancelAcquireResponse, error) {
+	node.cancel = func(*conclavev1.CancelRequestRequest) (*conclavev1.CancelRequestResponse, error) {
 		<-answer
 		select {
 		case <-l.canceled:
 		default:
 			close(l.canceled)
 		}
-		return &conclavev1.CancelAcquireResponse{}, nil
+		return &conclavev1.CancelRequestResponse{}, nil
 	}
 	s := session(t, dial(t, []string{node.serve(t)}))
 	ctx, cancel := context.WithCancel(t.Context())
@@ -195,7 +190,7 @@ func TestAbandonedPlaceIsGivenUpInTheBackground(t *testing.T) {
 		t.Error("a new place was taken while the old one is being given up")
 	}
 	close(answer)
-	if !s.lease.Queues.Enter(s.lease.Ctx, grant.QueueKey{Kind: conclavev1.Lost_KIND_MUTEX, Name: "a"}) {
+	if !s.lease.Queues.Await(s.lease.Ctx, grant.QueueKey{Kind: conclavev1.Lost_KIND_MUTEX, Name: "a"}) {
 		t.Error(s.lease.Err())
 	}
 }

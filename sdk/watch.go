@@ -201,7 +201,7 @@ type watchMessage struct {
 }
 
 // newWatches returns the watches of keys at a node, which share a stream.
-func newWatches(pool *connection.Pool, address string, led func(leader []string)) any {
+func newWatches(pool *connection.Pool, address string, led func(leader []string)) call.Watches {
 	return connection.NewWatches(pool, address, watchMessageFrom, led)
 }
 

@@ -30,12 +30,33 @@ var ErrHandlersAbandoned = fault.NewSentinel("too many handlers ignore their can
 // finished its job itself keeps its slot until it returns, or Work stops.
 type Handler func(ctx context.Context, job *Job) error
 
-// WorkOption configures Work. Option: FinishWithin.
+// WorkOption configures Work. Options: FinishWithin, WithConcurrency and any ClaimOption.
+// Queue.Work also takes any SessionOption.
 type WorkOption interface {
 	applyWork(*workConfig)
 }
 
-type workConfig struct{ grace time.Duration }
+type workConfig struct {
+	handlers int
+	grace    time.Duration
+	claim    worker.Options
+	opens    []SessionOption // of the session that Queue.Work opens
+}
+
+func newWorkConfig(handlers int, claim worker.Options, opts []WorkOption) workConfig {
+	cfg := workConfig{handlers: handlers, grace: graceToFinish, claim: claim}
+	for _, opt := range opts {
+		opt.applyWork(&cfg)
+	}
+	return cfg
+}
+
+// WithConcurrency sets how many handlers Work runs at a time. Default: 1.
+func WithConcurrency(n int) WorkOption { return concurrency(n) }
+
+type concurrency int
+
+func (n concurrency) applyWork(cfg *workConfig) { cfg.handlers = int(n) }
 
 // Later returns an error that a Handler returns to retry its job after d, without counting the
 // attempt. d is adjusted as by RetryIn. The history of the job shows err, which may be nil.
@@ -44,7 +65,7 @@ func Later(d time.Duration, err error) error { return worker.Later(d, err) }
 // Bury returns an error with which a Handler marks its job as dead, with err as the reason.
 func Bury(err error) error { return worker.Bury(err) }
 
-// Work runs handle for each job of the queue, up to n at a time, until ctx ends. It then claims no
+// Work runs handle for each job of the queue until ctx ends; see WithConcurrency. It then claims no
 // more jobs, and cancels the contexts of the handlers after a grace period; see FinishWithin. The job
 // of a handler that returns after that goes back to the queue, and keeps its attempt, even if the handler
 // returns nil. Work does not wait for abandoned handlers, whose claims expire.
@@ -52,19 +73,51 @@ func Bury(err error) error { return worker.Bury(err) }
 // If handlers are faster than a commit, Work claims jobs ahead. Those wait for at most 200 ms, and keep their attempts
 // if they never start.
 //
+// Work has its own session, and continues with a new one after an outage. The default TTL is the time of a
+// claim, from 10 s to 24 h.
+//
 // Work returns nil after ctx has ended. Otherwise it stops in the same way and returns why, for example
-// ErrSessionLost or ErrHandlersAbandoned. An outcome that the service does not record is logged; see WithLogger.
+// ErrPermissionDenied or ErrHandlersAbandoned. An outcome that the service does not record is logged; see WithLogger.
+func (q *Queue) Work(ctx context.Context, handle Handler, opts ...WorkOption) error {
+	cfg := newWorkConfig(1, worker.Options{ClaimFor: claimForDefault}, opts)
+	opens := append([]SessionOption{WithTTL(min(max(cfg.claim.ClaimFor, ttlDefault), maxTTL))}, cfg.opens...)
+	err := q.client.inOwnSessions(ctx, opens, func(s *Session) error { return s.Worker(q.name).work(ctx, handle, cfg) })
+	if ctx.Err() != nil {
+		return nil
+	}
+	return err
+}
+
+// maxTTL is the service's limit.
+const maxTTL = 24 * time.Hour
+
+// Work is Queue.Work with up to n handlers at a time, in this session. It also ends when the session does,
+// for example with ErrSessionLost.
 func (w *Worker) Work(ctx context.Context, n int, handle Handler, opts ...WorkOption) error {
-	if n < 1 {
-		return invalidf("work on %q: requires at least 1 handler, not %d", w.name, n)
+	cfg := newWorkConfig(n, w.cfg, opts)
+	if len(cfg.opens) > 0 {
+		return withOp(errSessionOption, "work on %q", w.name)
 	}
-	cfg := workConfig{grace: graceToFinish}
-	for _, opt := range opts {
-		opt.applyWork(&cfg)
+	return w.work(ctx, handle, cfg)
+}
+
+func (w *Worker) work(ctx context.Context, handle Handler, cfg workConfig) error {
+	if cfg.handlers < 1 {
+		return invalidf("work on %q: requires at least 1 handler, not %d", w.name, cfg.handlers)
 	}
-	err := w.claims.Work(ctx, n, w.cfg, cfg.grace, func(ctx context.Context, claim *worker.Job) error {
+	w = &Worker{Queue: w.Queue, claims: w.claims, cfg: cfg.claim}
+	err := w.claims.Work(ctx, cfg.handlers, w.cfg, cfg.grace, func(ctx context.Context, claim *worker.Job) error {
 		job := w.job(claim)
-		return handle(job.observeAttempt(ctx), job)
+		return handle(job.observeAttempt(inHandler(ctx)), job)
 	})
 	return withOp(err, "work on %q", w.name)
 }
+
+type handlerKey struct{}
+
+// inHandler marks the context of a job's code. Near a limit, the jobs that it adds are accepted for longer than others.
+func inHandler(ctx context.Context) context.Context {
+	return context.WithValue(ctx, handlerKey{}, true)
+}
+
+func isInHandler(ctx context.Context) bool { return ctx.Value(handlerKey{}) != nil }

@@ -125,15 +125,21 @@ func TestReentrantMutex(t *testing.T) {
 	c := alone(t)
 	s, other := open(t, c), open(t, c)
 	m := s.Mutex("again", conclave.Reentrant())
-	one, err1 := m.Lock(t.Context())
-	two, err2 := m.Lock(t.Context())
-	if err := errors.Join(err1, err2); err != nil {
+	one, err := m.Lock(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, err := m.Lock(t.Context()); !errors.Is(err, conclave.ErrAlreadyHeld) {
+		t.Errorf("outside the hold: %v", err)
+	}
+	two, err := m.Lock(one.Context())
+	if err != nil {
 		t.Fatal(err)
 	}
 	if one.Token() != two.Token() {
 		t.Errorf("tokens %d and %d", one.Token(), two.Token())
 	}
-	_, err := s.Mutex("again").Lock(t.Context())
+	_, err = s.Mutex("again").Lock(t.Context())
 	if e, ok := errors.AsType[*conclave.Error](err); !ok || !errors.Is(err, conclave.ErrAlreadyHeld) || e.Token != one.Token() {
 		t.Errorf("%v", err)
 	}

@@ -1,7 +1,7 @@
 // Package sqlfence makes an SQL database reject the transactions of a former lock holder or leader.
 //
 //	fence := sqlfence.New(db, sqlfence.Postgres)
-//	err := s.Mutex("invoice/42").Do(ctx, func(ctx context.Context, h *conclave.Hold) error {
+//	err := c.Mutex("invoice/42").Do(ctx, func(ctx context.Context, h *conclave.Hold) error {
 //		return fence.Tx(ctx, h, nil, func(tx *sql.Tx) error {
 //			return send(ctx, tx, 42) // read and write only through tx
 //		})

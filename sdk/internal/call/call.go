@@ -60,6 +60,8 @@ func Wait[Req, Res procedures.Message](ctx context.Context, a *Attempts, m proce
 	if err := resolveNamespace(ctx, c, req); err != nil {
 		return none, err
 	}
+	var waiter connection.Waiter
+	defer waiter.End()
 	for {
 		if err := a.ended(ctx); err != nil {
 			return none, err
@@ -69,7 +71,7 @@ func Wait[Req, Res procedures.Message](ctx context.Context, a *Attempts, m proce
 		var res Res
 		err := c.Authenticated(attached, at, a.share(ctx), func() (err error) {
 			logins := c.User.Count()
-			res, err = connection.Call(attached, cmp.Or(a.Limit, Reattach), at.Long.Services, m, false, req)
+			res, err = connection.Wait(attached, cmp.Or(a.Limit, Reattach), &waiter, at.Long.Services, m, req)
 			// A token can be revoked while the request has its position in the queue.
 			a.Unknown = a.Unknown || err != nil && fault.From(err).Reason == fault.Unauthenticated
 			// It can also expire there, and Call then resends the request with the newer one.
@@ -77,7 +79,7 @@ func Wait[Req, Res procedures.Message](ctx context.Context, a *Attempts, m proce
 			return err
 		})
 		// The node answers shortly before the attempt times out.
-		again := evicted(attached) || time.Since(sent) >= Reattach-time.Second
+		again := evicted(attached) || a.Limit == 0 && waiter.Timeout > 0 && time.Since(sent) >= waiter.Timeout-time.Second
 		stop()
 		if err == nil {
 			c.answered()

@@ -31,8 +31,8 @@ type Config struct {
 	Connections   connection.Config
 	// Errors creates the errors that the application gets, whose type belongs to the API.
 	Errors fault.Builder
-	// NewWatches returns a node's connection.Watches, whose type of message belongs to the API.
-	NewWatches func(pool *connection.Pool, address string, led func(leader []string)) any
+	// NewWatches returns a node's watches of keys.
+	NewWatches func(pool *connection.Pool, address string, led func(leader []string)) Watches
 }
 
 // Client makes the calls to one namespace of a cluster. It is safe for concurrent use.
@@ -48,7 +48,7 @@ type Client struct {
 	Endpoints   *Endpoints
 	hints       hints
 	scheme      string // of endpoints without one
-	newWatches  func(*connection.Pool, string, func([]string)) any
+	newWatches  func(*connection.Pool, string, func([]string)) Watches
 
 	// Waits have their own request IDs: they stay open for long, and would hold
 	// back done_below for all other calls.

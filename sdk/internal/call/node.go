@@ -21,7 +21,7 @@ import (
 //
 // Where shared streams do not work, calls that are answered at once use a pool of
 // HTTP/1.1 connections, which costs a quarter less than HTTP/2 in Go's HTTP
-// library.
+// library. Behind a proxy without HTTP/2, each wait and stream has its own connection.
 type Node struct {
 	URL string
 	// Address is the URL for HTTP requests.
@@ -38,6 +38,9 @@ type Node struct {
 	// nanoseconds; 0 if none did.
 	silent atomic.Int64
 
+	// reconnects counts how often all connections have been replaced.
+	reconnects atomic.Int64
+
 	mu     sync.Mutex // protects tenant and evict
 	tenant context.Context
 	evict  context.CancelCauseFunc
@@ -47,7 +50,7 @@ type Node struct {
 type Streams struct {
 	*connection.Services
 	// Watches is what Config.NewWatches has returned.
-	Watches any
+	Watches Watches
 	// renewals is Node.Renewals.
 	renewals *connection.Services
 }
@@ -56,6 +59,9 @@ type Streams struct {
 func (s *Streams) Losses(ctx context.Context, req *conclavev1.WatchLeaseRequest) (*connection.Losses, error) {
 	return s.renewals.Losses(ctx, s.Services, req)
 }
+
+// Watches is a connection.Watches, whose type of message belongs to the API.
+type Watches interface{ Reconnect() }
 
 // node returns the node at a URL without connecting to it.
 func (c *Client) node(url string) *Node {
@@ -66,7 +72,7 @@ func (c *Client) node(url string) *Node {
 			c.ConsiderHint(n, leader)
 		}
 	}
-	n.Quick, n.Renewals = c.Connections.Quick(address, led), c.Connections.Long(address)
+	n.Quick, n.Renewals = c.Connections.Quick(address, led), c.Connections.Renewals(address)
 	n.Long = &Streams{c.Connections.Long(address), c.newWatches(c.Connections, address, led), n.Renewals}
 	return n
 }
@@ -95,6 +101,22 @@ func (n *Node) evictAll() {
 	if n.evict != nil {
 		n.evict(ErrEvicted)
 		n.tenant, n.evict = nil, nil
+	}
+}
+
+// Reconnector returns a function that replaces the connections to the node, and moves its waits and streams to
+// the new ones, unless that has happened since. One endpoint can stand for several nodes, of which only one is silent.
+func (n *Node) Reconnector() func() {
+	before := n.reconnects.Load()
+	return func() {
+		if !n.reconnects.CompareAndSwap(before, before+1) {
+			return
+		}
+		n.Renewals.Reconnect()
+		n.Quick.Reconnect()
+		n.Long.Reconnect()
+		n.evictAll()
+		n.Long.Watches.Reconnect()
 	}
 }
 

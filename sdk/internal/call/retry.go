@@ -86,7 +86,6 @@ type Attempts struct {
 	began   time.Time   // of the latest attempt
 	last    *fault.Info // its error
 	Unknown bool        // whether an attempt may have taken effect
-	Resent  bool        // whether one before the latest may have
 	// queued is set if a node ended a wait that may still have its position in the wait queue.
 	queued bool
 }
@@ -104,7 +103,7 @@ func (a *Attempts) ended(ctx context.Context) error {
 	case sandbox.Active() && !sandbox.Allows(a.Client.URLs(), a.Client.testEndpoints):
 		return a.Client.Errors.Invalidf("a test uses conclavetest, but this client would call %s; pass the client of the test's server to the code under test", a.Client.URLs()[0])
 	}
-	a.began, a.Resent = time.Now(), a.InDoubt()
+	a.began = time.Now()
 	return nil
 }
 
@@ -231,6 +230,9 @@ func retry[Req, Res procedures.Message](ctx context.Context, a *Attempts, m proc
 			services = at.Renewals
 		}
 		res, err = CallNode(ctx, a.Client, at, services, timeout, m, a.Effect == Repeats, req)
+		if err != nil && !a.Lengthy && time.Since(a.began) >= doubtFor && fault.From(err).Reason == fault.Unavailable {
+			services.Reconnect() // the connection may be silent
+		}
 		return err
 	})
 	if err != nil {

@@ -179,14 +179,6 @@ func (c *boundedContext) Deadline() (time.Time, bool) {
 	return c.until, true
 }
 
-// watched returns a copy of ctx that is canceled at its deadline.
-func watched(ctx context.Context) (context.Context, context.CancelFunc) {
-	if bounded, ok := ctx.(*boundedContext); ok {
-		return context.WithDeadline(bounded.Context, bounded.until)
-	}
-	return ctx, func() {}
-}
-
 // timeoutMillis returns the time until the deadline of ctx, 0 if it has none.
 func timeoutMillis(ctx context.Context) uint32 {
 	deadline, ok := ctx.Deadline()

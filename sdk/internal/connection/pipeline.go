@@ -2,6 +2,7 @@ package connection
 
 import (
 	"context"
+	"net/http"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -46,6 +47,7 @@ const (
 // again, with its request id.
 type pipeline struct {
 	client conclavev1connect.PipelineServiceClient
+	http   *http.Client // of client
 	owner  *Pool
 	// upgrade connects without HTTP/2. It is nil if the user's client makes all
 	// connections.

@@ -48,10 +48,14 @@ type Config struct {
 
 // Pool has a client's connections to all nodes, and the goroutines that use them.
 type Pool struct {
-	cfg   Config
-	quick *http.Client // HTTP/1.1
-	bulk  *http.Client // HTTP/2 for the pipeline of quick calls
-	long  *http.Client // HTTP/2 for everything that stays open
+	cfg      Config
+	quick    *http.Client // HTTP/1.1
+	renewals *http.Client // HTTP/1.1
+	bulk     *http.Client // HTTP/2 for the pipeline of quick calls
+	long     *http.Client // HTTP/2 for everything that stays open
+	lone     *http.Client // HTTP/1.1 for the same, at an endpoint that lacks HTTP/2
+
+	versions sync.Map // has the *version of each URL
 
 	dialer *net.Dialer // for upgraded connections; nil if there are none
 
@@ -70,37 +74,39 @@ func NewPool(cfg Config) *Pool {
 	p.ctx, p.cancel = context.WithCancelCause(context.Background())
 	if cfg.HTTPClient != nil {
 		client := p.authorized(cfg.HTTPClient)
-		p.quick, p.bulk, p.long = client, client, client
+		p.quick, p.renewals, p.bulk, p.long, p.lone = client, client, client, client, client
 		return p
 	}
 	p.dialer = &net.Dialer{Timeout: cfg.DialTimeout, KeepAlive: 15 * time.Second}
-	p.quick, p.bulk, p.long = p.authorized(p.newHTTP1()), p.authorized(p.newHTTP2()), p.authorized(p.newHTTP2())
+	limited := func() *http.Transport { return p.newHTTP1(quickConns) }
+	p.quick, p.renewals, p.bulk, p.long = p.replaceable(limited), p.replaceable(limited), p.replaceable(p.newHTTP2), p.replaceable(p.newHTTP2)
+	p.lone = p.replaceable(func() *http.Transport { return p.newHTTP1(0) })
 	return p
 }
 
 // newHTTP1 uses no proxy from the environment, like all other connections: a check
-// of a node's health must take the way of its calls.
-func (p *Pool) newHTTP1() *http.Client {
+// of a node's health must take the way of its calls. maxConns is 0 for no limit.
+func (p *Pool) newHTTP1(maxConns int) *http.Transport {
 	var protocols http.Protocols
 	protocols.SetHTTP1(true)
-	return &http.Client{Transport: &http.Transport{
+	return &http.Transport{
 		DialContext:         p.dial,
 		DialTLSContext:      p.dialTLS("http/1.1"),
 		TLSClientConfig:     p.cfg.TLS.Clone(),
 		TLSHandshakeTimeout: p.cfg.DialTimeout,
 		Protocols:           &protocols,
-		MaxConnsPerHost:     quickConns,
+		MaxConnsPerHost:     maxConns,
 		MaxIdleConnsPerHost: quickConns,
 		IdleConnTimeout:     90 * time.Second,
 		DisableCompression:  true,
-	}}
+	}
 }
 
-func (p *Pool) newHTTP2() *http.Client {
+func (p *Pool) newHTTP2() *http.Transport {
 	var protocols http.Protocols
 	protocols.SetHTTP2(true)
 	protocols.SetUnencryptedHTTP2(true)
-	return &http.Client{Transport: &http.Transport{
+	return &http.Transport{
 		DialContext:         p.dial,
 		DialTLSContext:      p.dialTLS("h2"),
 		TLSClientConfig:     p.cfg.TLS.Clone(),
@@ -113,7 +119,7 @@ func (p *Pool) newHTTP2() *http.Client {
 			PingTimeout:      pingWait,
 			WriteByteTimeout: pingWait,
 		},
-	}}
+	}
 }
 
 // Quick returns the calls to a node that are answered at once. led is called with
@@ -131,7 +137,19 @@ func (p *Pool) Quick(url string, led func(urls []string)) *Services {
 // Long returns the calls and streams of a node that stay open. They never queue
 // behind quick calls.
 func (p *Pool) Long(url string) *Services {
-	s := newServices(p.long, url)
+	v := p.versionAt(url)
+	client := *p.long
+	client.Transport = v
+	s := newServices(&client, url)
+	if s.version = v; !p.cfg.Alone {
+		s.pipeline.Store(p.pipeline(p.long, url))
+	}
+	return s
+}
+
+// Renewals returns the calls that renew sessions and claims. They queue behind no others.
+func (p *Pool) Renewals(url string) *Services {
+	s := newServices(p.renewals, url)
 	if !p.cfg.Alone {
 		s.pipeline.Store(p.pipeline(p.long, url))
 	}
@@ -145,7 +163,7 @@ func (p *Pool) Do(req *http.Request) (*http.Response, error) { return p.quick.Do
 // user's client makes them.
 func (p *Pool) pipeline(client *http.Client, url string) *pipeline {
 	calls := newPipeline(newPipelineClient(client, url), p)
-	if p.dialer != nil {
+	if calls.http = client; p.dialer != nil {
 		calls.upgrade = func(ctx context.Context) (*wire.Conn, error) { return p.upgrade(ctx, url) }
 	}
 	return calls
@@ -175,9 +193,9 @@ func (p *Pool) Close(cause error) {
 
 // CloseIdle closes idle connections, so that the next requests connect anew.
 func (p *Pool) CloseIdle() {
-	p.quick.CloseIdleConnections()
-	p.bulk.CloseIdleConnections()
-	p.long.CloseIdleConnections()
+	for _, client := range []*http.Client{p.quick, p.renewals, p.bulk, p.long, p.lone} {
+		client.CloseIdleConnections()
+	}
 }
 
 func clientOptions() []connect.ClientOption {

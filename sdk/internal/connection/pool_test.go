@@ -11,8 +11,8 @@ import (
 func TestNoProxy(t *testing.T) {
 	p := NewPool(Config{})
 	defer p.Close(errors.New("closed"))
-	for name, client := range map[string]*http.Client{"quick": p.quick, "bulk": p.bulk, "long": p.long} {
-		if client.Transport.(withToken).RoundTripper.(*http.Transport).Proxy != nil {
+	for name, client := range map[string]*http.Client{"quick": p.quick, "bulk": p.bulk, "long": p.long, "lone": p.lone, "renewals": p.renewals} {
+		if client.Transport.(withToken).RoundTripper.(*transport).current.Load().Proxy != nil {
 			t.Errorf("%s connections use a proxy", name)
 		}
 	}

@@ -35,27 +35,35 @@ func (s *Services) current() *pipeline {
 	return s.pipeline.Load()
 }
 
-// Reconnector returns a function that sends later calls over a new connection, unless the current one
-// has been replaced by then. One endpoint can stand for several nodes, of which only one is silent.
-func (s *Services) Reconnector() func() {
-	if s.pipeline.Load() == nil {
-		return func() {}
+// Reconnect sends later calls and streams over new connections. Those that are open continue.
+// One endpoint can stand for several nodes, of which only one is silent.
+func (s *Services) Reconnect() {
+	if s.version == nil {
+		replace(s.http)
+	} else {
+		replace(s.version.pool.long)
+		replace(s.version.pool.lone)
 	}
-	p := s.current()
-	return func() {
-		p.mu.Lock()
-		open := p.open != nil // one that is still connecting must be left to learn whether the node has pipelines
-		p.mu.Unlock()
-		if open {
-			s.replace(p)
-		}
+	p := s.pipeline.Load()
+	if p == nil {
+		return
 	}
+	p.mu.Lock()
+	open := p.open
+	p.mu.Unlock()
+	if open == nil {
+		return // one that is still connecting must be left to learn whether the node has pipelines
+	}
+	if _, ok := open.carrier.(streamed); ok {
+		replace(p.http)
+	}
+	s.replace(p)
 }
 
 // replace retires a pipeline, if it is the current one.
 func (s *Services) replace(p *pipeline) {
 	next := newPipeline(p.client, p.owner)
-	next.upgrade, next.led = p.upgrade, p.led
+	next.http, next.upgrade, next.led = p.http, p.upgrade, p.led
 	if s.pipeline.CompareAndSwap(p, next) {
 		p.retired.Store(true)
 		p.closeIfDrained()

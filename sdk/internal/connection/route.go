@@ -119,8 +119,11 @@ func (r *Route) connect() (*http.ClientConn, error) {
 	if err != nil {
 		return nil, err
 	}
-	transport := r.pool.newHTTP2().Transport.(*http.Transport)
-	transport.HTTP2 = nil
+	transport := r.pool.newHTTP2()
+	if transport.HTTP2 = nil; r.pool.versionAt(r.url).onlyHTTP1(r.pool.ctx) {
+		transport = r.pool.newHTTP1(0)
+		transport.DisableKeepAlives = true // rule 3 of presence streams
+	}
 	port := cmp.Or(u.Port(), map[string]string{"http": "80", "https": "443"}[u.Scheme])
 	return transport.NewClientConn(context.WithValue(r.pool.ctx, noKeepAlive{}, true), u.Scheme, net.JoinHostPort(u.Hostname(), port))
 }

@@ -2,7 +2,6 @@ package connection
 
 import (
 	"context"
-	"errors"
 	"net/http"
 	"strings"
 	"sync"
@@ -17,9 +16,10 @@ import (
 type Services struct {
 	pipeline atomic.Pointer[pipeline] // for unary calls; nil if each is a separate request
 
-	http  *http.Client
-	url   string
-	unary sync.Map // the client for each unary procedure, by number
+	http    *http.Client
+	url     string
+	version *version // nil unless the calls stay open
+	unary   sync.Map // the client for each unary procedure, by number
 }
 
 func newServices(client *http.Client, url string) *Services {
@@ -40,21 +40,29 @@ func (s *Services) Queued() int {
 // Call makes one attempt of a unary call. repeats means that the call takes effect again if it is
 // sent again.
 func Call[Req, Res procedures.Message](ctx context.Context, timeout time.Duration, s *Services, m procedures.Procedure[Req, Res], repeats bool, req Req) (Res, error) {
-	if s.pipeline.Load() != nil {
-		return piped(&boundedContext{Context: ctx, until: time.Now().Add(timeout)}, s, m, repeats, req)
+	if s.pipeline.Load() == nil {
+		return CallAlone(ctx, timeout, s, m, req)
 	}
-	return CallAlone(ctx, timeout, s, m, req)
+	bounded := &boundedContext{Context: ctx, until: time.Now().Add(timeout)}
+	if res, err := piped(bounded, s, m, repeats, req); err != errAlone {
+		return res, err
+	}
+	return CallAlone(ctx, time.Until(bounded.until), s, m, req)
 }
 
 // CallAlone makes one attempt of a unary call as a separate request.
 func CallAlone[Req, Res procedures.Message](ctx context.Context, timeout time.Duration, s *Services, m procedures.Procedure[Req, Res], req Req) (Res, error) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	return alone(ctx, s, m, req)
+	client, ok := s.unary.Load(m.Number)
+	if !ok {
+		client, _ = s.unary.LoadOrStore(m.Number, wire.NewClient[Req, Res](s.http, s.url+m.Path, clientOptions()...))
+	}
+	return client.(wire.Client[Req, Res]).Call(ctx, req)
 }
 
-// piped makes a call through the node's pipeline, or as a separate request where
-// that does not work.
+// piped makes a call through the node's pipeline. errAlone means that it
+// must be a separate request.
 func piped[Req, Res procedures.Message](ctx context.Context, s *Services, m procedures.Procedure[Req, Res], repeats bool, req Req) (none Res, _ error) {
 	res := wire.New(none)
 	p := s.current()
@@ -65,22 +73,8 @@ func piped[Req, Res procedures.Message](ctx context.Context, s *Services, m proc
 			return piped(ctx, s, m, repeats, req)
 		}
 	}
-	if errors.Is(err, errAlone) {
-		ctx, cancel := watched(ctx)
-		defer cancel()
-		return alone(ctx, s, m, req)
-	}
 	if err != nil {
 		return none, err
 	}
 	return res, nil
-}
-
-// alone makes a call as a separate request.
-func alone[Req, Res procedures.Message](ctx context.Context, s *Services, m procedures.Procedure[Req, Res], req Req) (Res, error) {
-	client, ok := s.unary.Load(m.Number)
-	if !ok {
-		client, _ = s.unary.LoadOrStore(m.Number, wire.NewClient[Req, Res](s.http, s.url+m.Path, clientOptions()...))
-	}
-	return client.(wire.Client[Req, Res]).Call(ctx, req)
 }

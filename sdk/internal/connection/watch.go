@@ -3,6 +3,7 @@ package connection
 import (
 	"context"
 	"errors"
+	"time"
 
 	"github.com/conclavehq/conclave/internal/net/wire"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
@@ -17,6 +18,9 @@ type Watch[Update any] struct {
 	req      *conclavev1.WatchRequest
 	shared   *sharedWatch[Update]                   // either this
 	own      wire.Stream[*conclavev1.WatchResponse] // or this is set
+
+	// silence ends its own stream if a node sends no progress. Over HTTP/1.1, no ping would notice.
+	silence *time.Timer
 
 	update *Update
 	err    error
@@ -35,8 +39,15 @@ func (p *Watches[Update]) Open(ctx context.Context, s *Services, req *conclavev1
 
 func (w *Watch[Update]) openOwn() (err error) {
 	w.shared = nil
-	w.own, err = w.services.Watch(w.ctx, w.req)
+	ctx, cancel := context.WithCancel(w.ctx)
+	w.silence = time.AfterFunc(w.maxSilence(), cancel)
+	defer w.silence.Stop()
+	w.own, err = w.services.Watch(ctx, w.req)
 	return err
+}
+
+func (w *Watch[Update]) maxSilence() time.Duration {
+	return max(3*w.req.GetProgressEvery().AsDuration(), pingAfter+pingWait)
 }
 
 // Receive waits for the next message. It returns false when the watch has ended.
@@ -50,6 +61,8 @@ func (w *Watch[Update]) Receive() bool {
 			return false
 		}
 	}
+	w.silence.Reset(w.maxSilence())
+	defer w.silence.Stop()
 	if !w.own.Receive() {
 		w.err = w.own.Err()
 		return false

@@ -25,7 +25,8 @@ type Watches[Update any] struct {
 	mu      sync.Mutex // protects the fields below
 	running bool
 	closed  bool
-	unary   time.Time // until when watches have their own streams
+	unary   time.Time               // until when watches have their own streams
+	end     context.CancelCauseFunc // ends the latest stream; nil before the first
 	lastID  uint64
 	queue   []*conclavev1.WatchCall
 	watches map[uint64]*sharedWatch[Update]
@@ -60,6 +61,18 @@ func (p *Watches[Update]) open(req *conclavev1.WatchRequest) *sharedWatch[Update
 	p.watches[w.id] = w
 	p.sendLocked(&conclavev1.WatchCall{WatchId: w.id, Watch: req})
 	return w
+}
+
+// errReconnect ends the watches of a stream that may be silent.
+var errReconnect = &Failure{Message: "the connection was replaced", Err: ErrUnsent}
+
+// Reconnect ends the shared stream. Its watches fail, and their callers open them again.
+func (p *Watches[Update]) Reconnect() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.end != nil {
+		p.end(errReconnect)
+	}
 }
 
 // cancel ends a watch.

@@ -13,15 +13,19 @@ import (
 
 // converse opens a stream and uses it until it breaks.
 func (p *Watches[Update]) converse() {
-	ctx, cancel := context.WithCancel(p.owner.ctx)
+	ctx, end := context.WithCancelCause(p.owner.ctx)
+	cancel := func() { end(nil) }
 	defer cancel()
+	p.mu.Lock()
+	p.end = end
+	p.mu.Unlock()
 	token := p.owner.token.Load()
 	stream, err := p.client.WatchMany(ctx)
 	if err == nil {
 		err = stream.Send(nil) // only the headers
 	}
 	if err != nil {
-		p.unopened(err)
+		p.unopened(ctx, err)
 		return
 	}
 	greeted, over := make(chan struct{}), make(chan error, 1)
@@ -31,7 +35,7 @@ func (p *Watches[Update]) converse() {
 	}()
 	timeout := time.NewTimer(p.owner.cfg.DialTimeout)
 	defer timeout.Stop()
-	fate := p.unopened
+	fate := func(err error) { p.unopened(ctx, err) }
 	select {
 	case <-greeted:
 		p.transmit(ctx, stream)
@@ -47,8 +51,10 @@ func (p *Watches[Update]) converse() {
 }
 
 // unopened ends the watches of a stream without a greeting, as in pipeline.
-func (p *Watches[Update]) unopened(err error) {
+func (p *Watches[Update]) unopened(ctx context.Context, err error) {
 	switch {
+	case context.Cause(ctx) == errReconnect:
+		p.fail(errReconnect)
 	case p.owner.ctx.Err() != nil, p.owner.cfg.Unreachable(err):
 		p.fail(err)
 	default:

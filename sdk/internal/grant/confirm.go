@@ -34,9 +34,8 @@ const (
 // Origin describes the request that a grant responds to.
 type Origin struct {
 	Sent Stamp
-	// resent reports whether the request was sent more than once. A retry gets the first
-	// response, even if the grant has been broken since.
-	resent bool
+	// lost is set if the response is that to a retry, and says that a grant has ended since.
+	lost bool
 }
 
 // Admit records the grants of a response. A grant that is already lost is returned with its
@@ -70,12 +69,12 @@ func (s *Session) NoToken() error {
 // have extended hold-until after they were broken. The margin covers a prompt response, so an
 // uncontended request takes no extra round trip.
 func (s *Session) ConfirmLate(ctx context.Context, from Origin, grants []*Grant) error {
-	if !from.resent && from.Sent.Age() <= slack(s.TTL) {
+	if !from.lost && from.Sent.Age() <= slack(s.TTL) {
 		return nil
 	}
 	var late []OpenGrant
 	for _, g := range grants {
-		if key := s.Grants.keyOf(g); g.Err() == nil && (from.resent || s.renewals.mayFollow(key.Token)) {
+		if key := s.Grants.keyOf(g); g.Err() == nil && (from.lost || s.renewals.mayFollow(key.Token)) {
 			late = append(late, OpenGrant{g, key})
 		}
 	}
@@ -165,6 +164,13 @@ func (s *Session) endLost(asked []OpenGrant, lost []*conclavev1.Lost) (err error
 		}
 	}
 	return err
+}
+
+// Probe ends the session if the service no longer has its lease.
+func (s *Session) Probe(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, ReleaseTimeout)
+	defer cancel()
+	_ = s.confirmPart(ctx, nil) // after another error, a renewal decides
 }
 
 // ListGrants returns what the session holds according to the service.

@@ -44,6 +44,8 @@ type Grant struct {
 	// code is the block that runs or ran under it, if any.
 	code atomic.Pointer[Block]
 	Once sync.Once // guards the release
+	// Settled, if set, is called each time the application has released the grant, also after a loss.
+	Settled func()
 	// Discarded is set once the release of a grant that has ended early is arranged.
 	Discarded atomic.Bool
 }
@@ -82,15 +84,7 @@ func checkOf(asked []OpenGrant) []*conclavev1.Grant {
 type Table struct {
 	mu   sync.Mutex // protects the fields below
 	open map[Key][]*Grant
-	// named counts the keys in open by their resource.
-	named map[resource]int
-	lost  []lostGrant // oldest first
-}
-
-// resource identifies the resource of a grant.
-type resource struct {
-	kind conclavev1.Lost_Kind
-	name string
+	lost []lostGrant // oldest first
 }
 
 type lostGrant struct {
@@ -120,25 +114,9 @@ func (g *Table) add(added *Grant) *Grant {
 // list puts a grant on the list of open ones.
 func (g *Table) list(added *Grant) {
 	if g.open == nil {
-		g.open, g.named = make(map[Key][]*Grant), make(map[resource]int)
+		g.open = make(map[Key][]*Grant)
 	}
-	key := added.Key
-	if len(g.open[key]) == 0 {
-		g.named[resource{key.Kind, key.Name}]++
-	}
-	g.open[key] = append(g.open[key], added)
-}
-
-// unlist takes all grants with a key off the list of open ones.
-func (g *Table) unlist(key Key) {
-	if len(g.open[key]) == 0 {
-		return
-	}
-	delete(g.open, key)
-	name := resource{key.Kind, key.Name}
-	if g.named[name]--; g.named[name] == 0 {
-		delete(g.named, name)
-	}
+	g.open[added.Key] = append(g.open[added.Key], added)
 }
 
 // keyOf returns the current key of a grant.
@@ -172,7 +150,7 @@ func (g *Table) Rename(of *Grant, key Key) bool {
 func (g *Table) drop(gone *Grant) {
 	rest := slices.DeleteFunc(g.open[gone.Key], func(other *Grant) bool { return other == gone })
 	if len(rest) == 0 {
-		g.unlist(gone.Key)
+		delete(g.open, gone.Key)
 	} else {
 		g.open[gone.Key] = rest
 	}
@@ -193,18 +171,11 @@ func (g *Table) Lose(key Key, cause error) {
 	for _, lost := range g.open[key] {
 		lost.cancel(cause)
 	}
-	g.unlist(key)
+	delete(g.open, key)
 	if len(g.lost) == lostMemory {
 		g.lost = slices.Delete(g.lost, 0, 1)
 	}
 	g.lost = append(g.lost, lostGrant{key, cause})
-}
-
-// Has reports whether the session has a grant of that kind and name.
-func (g *Table) Has(kind conclavev1.Lost_Kind, name string) bool {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	return g.named[resource{kind, name}] > 0
 }
 
 // Snapshot returns all open grants.

@@ -53,14 +53,14 @@ func TestReleasedGrantIsForgotten(t *testing.T) {
 	key := Key{Kind: conclavev1.Lost_KIND_MUTEX, Name: "a", Token: 7}
 	one, two := g.add(newGrant(t.Context(), key, never)), g.add(newGrant(t.Context(), key, never))
 	g.remove(one, fault.ErrReleased)
-	if !g.Has(conclavev1.Lost_KIND_MUTEX, "a") || two.Err() != nil {
+	if len(g.Snapshot()) != 1 || two.Err() != nil {
 		t.Error("one unlock of two freed the mutex")
 	}
 	if context.Cause(one.Ctx) != fault.ErrReleased {
 		t.Errorf("the context ended because of %v", context.Cause(one.Ctx))
 	}
 	g.remove(two, fault.ErrReleased)
-	if g.Has(conclavev1.Lost_KIND_MUTEX, "a") || len(g.Snapshot()) != 0 {
+	if len(g.open) != 0 {
 		t.Error("it is still there")
 	}
 }

@@ -189,14 +189,14 @@ type sessionRenewal struct {
 	at       *call.Node
 	asked    []OpenGrant
 	response *conclavev1.RenewLeaseResponse
-	// reconnect replaces the connection that the attempt uses.
+	// reconnect replaces the connections to the node.
 	reconnect func()
 }
 
 func (s *Session) newRenewal() renewal {
 	s.renewals.begin()
 	at := s.client.Endpoints.Pick()
-	return &sessionRenewal{session: s, at: at, asked: s.Grants.Snapshot(), reconnect: at.Renewals.Reconnector()}
+	return &sessionRenewal{session: s, at: at, asked: s.Grants.Snapshot(), reconnect: at.Reconnector()}
 }
 
 // send has hold-until as its deadline. A node without a leader would otherwise keep the request, and

@@ -36,7 +36,9 @@ func (g *Grant) Release(ctx context.Context, leave func(ctx context.Context, id 
 // Settle calls release, unless that was done before. The code under the grant counts as ended, also after a loss.
 func (g *Grant) Settle(release func()) {
 	g.CodeEnded()
-	g.Once.Do(release)
+	if g.Once.Do(release); g.Settled != nil {
+		g.Settled()
+	}
 }
 
 // CodeEnded records that no code runs under the grant any more.

@@ -3,11 +3,9 @@ package grant
 import (
 	"context"
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/conclavehq/conclave/internal/api/procedures"
-	"github.com/conclavehq/conclave/internal/pause"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
 	"github.com/conclavehq/conclave/sdk/internal/call"
 	"github.com/conclavehq/conclave/sdk/internal/fault"
@@ -16,27 +14,34 @@ import (
 const (
 	// UndoTimeout is how long a call whose context is done waits until it has left the wait queue.
 	UndoTimeout = time.Second
-	// UndoPause is the first pause between cancels while the request may still arrive. It doubles.
+	// UndoPause is a short wait for something that another request is about to do.
 	UndoPause = 50 * time.Millisecond
 )
 
-// Request is a request that may join a wait queue.
+// needsUpgrade is the remedy if a node lacks separate requests and their cancellation.
+const needsUpgrade = "upgrade all nodes to 0.8.0 or later, and finalize the upgrade"
+
+// Request is a request that may join a wait queue, or grant something. If its caller does not get the
+// response, it is canceled (promise R12).
 type Request[Req, Res procedures.Message] struct {
 	Session *Session
-	Key     QueueKey
+	// Name is that of its resource, for messages.
+	Name    string
 	Method  procedures.Procedure[Req, Res]
 	Req     Req
 	IDField **conclavev1.RequestId // the field of Req for its ID
-	// AlsoBlocked are further wait queues that the session must not join while the request is undone.
-	AlsoBlocked []QueueKey
-	// Withdraw leaves the wait queue; nil for a request that does not wait.
-	Withdraw func(ctx context.Context) error
-	// GiveBack releases a grant that came after the caller had left; nil if nothing is granted.
-	GiveBack func(ctx context.Context, res Res) error
-	// Accept, if set, records what the response grants. If it fails, GiveBack is called.
+	Waits   bool
+	// Expires is set if its wait and its grant end by themselves, as a claim that nobody extends does.
+	Expires bool
+	// Queues are those in which it follows the session's releases and cancellations.
+	Queues []QueueKey
+	// Accept, if set, records what the response grants. If it fails, the request is undone.
 	Accept func(ctx context.Context, res Res, from Origin) error
-	// grants is set if the request makes new grants, and does not change one.
-	grants bool
+	// Revert is set for a request that the service can cancel only before it has taken effect. It is called after that.
+	Revert func(ctx context.Context) error
+	// GiveBack is set for a transaction that must take effect, because it also acks jobs. That is resent until its
+	// outcome is known, and GiveBack releases what it has granted.
+	GiveBack func(ctx context.Context, res Res) error
 	// Forfeit is set for a request that cannot be undone. It is called instead, before the caller gets
 	// an unknown outcome.
 	Forfeit func()
@@ -46,7 +51,6 @@ type Request[Req, Res procedures.Message] struct {
 
 // Acquire is Do for a request that grants something: keys returns the grants in its response.
 func (w Request[Req, Res]) Acquire(ctx context.Context, keys func(Res) []Key) (res Res, granted []*Grant, err error) {
-	w.grants = true
 	w.Accept = func(ctx context.Context, res Res, from Origin) (err error) {
 		granted, err = w.Session.Admit(ctx, from, keys(res)...)
 		return err
@@ -55,27 +59,10 @@ func (w Request[Req, Res]) Acquire(ctx context.Context, keys func(Res) []Key) (r
 	return res, granted, err
 }
 
-// AcquireOne is Acquire for a single grant. It fails if that is already lost.
-func (w Request[Req, Res]) AcquireOne(ctx context.Context, token func(Res) int64) (*Grant, error) {
-	res, granted, err := w.Acquire(ctx, func(res Res) []Key {
-		return []Key{{Kind: w.Key.Kind, Name: w.Key.Name, Token: token(res)}}
-	})
-	if err != nil {
-		return nil, err
-	}
-	g := granted[0]
-	if err := g.Err(); err != nil {
-		g.ReleaseLost(func(ctx context.Context, _ *call.RequestID) error { return w.GiveBack(ctx, res) })
-		return nil, err
-	}
-	return g, nil
-}
-
 // Do sends the request and waits for the response. It returns either a response or an error.
 //
-// If ctx ends first, Do undoes the wait before it returns if that is possible
-// within UndoTimeout, and otherwise in the background. Until then the session
-// does not join that wait queue again, because the late cancel would hit it.
+// If ctx ends first, Do undoes the request before it returns if that is possible
+// within UndoTimeout, and otherwise in the background.
 func (w Request[Req, Res]) Do(ctx context.Context) (none Res, _ error) {
 	s := w.Session
 	if w.Settled == nil {
@@ -83,43 +70,41 @@ func (w Request[Req, Res]) Do(ctx context.Context) (none Res, _ error) {
 	}
 	both, stop := call.Joined(ctx, s.Ctx)
 	defer stop()
-	if s.Err() != nil || ctx.Err() != nil || !s.Queues.Enter(both, w.Key) {
+	if s.Err() != nil || ctx.Err() != nil || !s.Queues.Await(both, w.Queues...) {
 		w.Settled()
-		return none, w.Interrupted(ctx)
+		return none, w.interrupted(ctx)
 	}
-	ids := s.client.WaitIDs
-	if w.Withdraw == nil {
-		ids = s.client.QuickIDs
+	ids, send := s.client.QuickIDs, call.Retry[Req, Res]
+	if w.Waits {
+		ids, send = s.client.WaitIDs, call.Wait[Req, Res]
 	}
 	id := ids.Begin()
 	*w.IDField = id.Proto()
 
-	a, from := w.attempts(), Origin{Sent: s.Deadline.Now()}
-	a.ID, a.Slot = id, w.IDField
-	res, err := w.send(both, &a)
-	from.resent = a.Resent
-	var undo func()
+	a, from := call.Attempts{Client: s.client, Effect: call.Once, Waits: w.Waits, ID: id, Slot: w.IDField}, Origin{Sent: s.Deadline.Now()}
+	res, err := send(both, &a, w.Method, w.Req)
+	undo := false
 	switch {
 	case fault.Is(err, fault.OutcomeUnknown) && both.Err() != nil:
-		undo, err = w.undoWait, w.Interrupted(ctx)
-	case err != nil && a.InDoubt() && !fault.IsOutcome(err):
-		undo = w.undoWait
-	case err == nil && w.Accept != nil:
-		if w.Forfeit == nil && UnderLostGrant(ctx) {
-			err = call.ContextError(ctx)
-		} else {
-			err = w.Accept(both, res, from)
+		undo, err = true, w.interrupted(ctx)
+	case err != nil:
+		undo, err = a.InDoubt() && !isOver(err), w.explained(err)
+	case w.Accept == nil:
+	case w.Forfeit == nil && UnderLostGrant(ctx):
+		undo, err = true, call.ContextError(ctx)
+	default:
+		if retried, ok := any(res).(interface{ GetLost() bool }); ok {
+			from.lost = retried.GetLost()
 		}
-		if err != nil {
-			undo = func() { s.undone(w.Key.Name, w.GiveBack(s.Ctx, res)) }
-		}
+		err = w.Accept(both, res, from)
+		undo = err != nil
 	}
-	if undo != nil && w.Forfeit != nil {
+	if undo && w.Forfeit != nil {
 		w.Forfeit()
-		undo, err = nil, w.Session.client.Errors.WithUnknownOutcome(err)
+		undo, err = false, w.Session.client.Errors.WithUnknownOutcome(err)
 	}
 	if ended := s.Err(); ended != nil {
-		undo, err = nil, ended // the service releases any grant with the session
+		undo, err = false, ended // the service releases any grant with the session
 	}
 	w.finish(id, undo)
 	if err != nil {
@@ -128,8 +113,23 @@ func (w Request[Req, Res]) Do(ctx context.Context) (none Res, _ error) {
 	return res, nil
 }
 
-// Interrupted returns the error of a request that ended without a response. It is never nil.
-func (w Request[Req, Res]) Interrupted(ctx context.Context) error {
+// isOver reports whether the error of a retry shows that the request neither waits nor has a grant.
+func isOver(err error) bool {
+	return fault.IsOutcome(err) && !fault.Is(err, fault.TicketNotFound, fault.Invalid, fault.TooMany)
+}
+
+// explained returns the error of a rejected request. A node of 0.7.0 ignores the field separate, and so rejects
+// the second caller of a session.
+func (w Request[Req, Res]) explained(err error) error {
+	req, ok := any(w.Req).(interface{ GetSeparate() bool })
+	if ok && req.GetSeparate() && fault.Is(err, fault.AlreadyHeld, fault.AlreadyWaiting, fault.NotUpgraded) {
+		return w.Session.client.Errors.New(fault.NotUpgraded, "the cluster cannot separate the callers of a shared session; "+needsUpgrade)
+	}
+	return err
+}
+
+// interrupted returns the error of a request that ended without a response. It is never nil.
+func (w Request[Req, Res]) interrupted(ctx context.Context) error {
 	if err := w.Session.Err(); err != nil {
 		return err
 	}
@@ -139,23 +139,21 @@ func (w Request[Req, Res]) Interrupted(ctx context.Context) error {
 	return w.Session.client.Errors.New(fault.Unavailable, "the request ended without a response")
 }
 
-// finish ends the request, after undo unless that is nil.
-func (w Request[Req, Res]) finish(id *call.RequestID, undo func()) {
-	s := w.Session
-	if undo == nil {
+// finish ends the request, after it has been undone if that is necessary.
+func (w Request[Req, Res]) finish(id *call.RequestID, undo bool) {
+	if !undo {
 		id.End()
 		w.Settled()
-		s.Queues.leave(w.Key)
 		return
 	}
-	undone, done := s.Queues.Abandon(w.Key, w.AlsoBlocked...), make(chan struct{})
+	unblock, done := w.Session.Queues.block(w.Queues...), make(chan struct{})
 	end := func() {
 		id.End()
 		w.Settled()
-		undone()
+		unblock()
 		close(done)
 	}
-	if !s.Start(func() { defer end(); undo() }) {
+	if !w.Session.Start(func() { defer end(); w.undo() }) {
 		end()
 	}
 	select {
@@ -164,81 +162,43 @@ func (w Request[Req, Res]) finish(id *call.RequestID, undo func()) {
 	}
 }
 
-func (w Request[Req, Res]) attempts() call.Attempts {
-	return call.Attempts{Client: w.Session.client, Effect: call.Once, Waits: w.Withdraw != nil}
-}
-
-func (w Request[Req, Res]) send(ctx context.Context, a *call.Attempts) (Res, error) {
-	if a.Waits {
-		return call.Wait(ctx, a, w.Method, w.Req)
-	}
-	return call.Retry(ctx, a, w.Method, w.Req)
-}
-
-// undoWait resends the request with the same request ID to learn its outcome, and
-// undoes it. It ends with the session at the latest.
-func (w Request[Req, Res]) undoWait() {
+// undo ends the request's wait or grant, or else the session. It ends with the session at the latest.
+func (w Request[Req, Res]) undo() {
 	s := w.Session
-	ctx, answered := context.WithCancel(s.Ctx)
-	defer answered()
-	withdrawn := make(chan struct{})
-	go func() {
-		defer close(withdrawn)
-		// The request may still be on its way, so repeat until it is answered.
-		for delay := UndoPause; w.Withdraw != nil; delay = min(2*delay, call.BackoffLast) {
-			// Use the session's context: a cancel with an unknown outcome could
-			// hit the next request in the same wait queue.
-			if err := w.Withdraw(s.Ctx); err != nil && s.Ctx.Err() == nil {
-				s.client.Log.Debug("canceling a wait", "name", w.Key.Name, "error", err)
-			}
-			if !pause.For(ctx, delay) {
-				return
-			}
-		}
-	}()
-
-	a := w.attempts()
-	a.Unknown = true // so NO_SPACE is not taken for the outcome
-	res, err := w.send(s.Ctx, &a)
-	answered()
-	<-withdrawn
 	if w.GiveBack == nil {
+		w.cancel()
 		return
 	}
+	// With Unknown, NO_SPACE is not taken for the outcome.
+	res, err := call.Retry(s.Ctx, &call.Attempts{Client: s.client, Effect: call.Once, Unknown: true}, w.Method, w.Req)
 	if err == nil {
 		err = w.GiveBack(s.Ctx, res)
-	} else if fault.Is(err, fault.PermissionDenied) && w.leftNothing() {
+	}
+	if err != nil && !fault.IsOutcome(err) {
+		s.giveUp(fmt.Sprintf("a request for %q could not be undone: %v", w.Name, err))
+	}
+}
+
+// cancel cancels the request, whose ID is still open. If that is rejected, it ends the session.
+func (w Request[Req, Res]) cancel() {
+	s := w.Session
+	// Repeating it is harmless, as for a read.
+	_, err := call.Retry(s.Ctx, &call.Attempts{Client: s.client, Effect: call.Reads, Optional: true}, procedures.CancelRequest,
+		&conclavev1.CancelRequestRequest{Namespace: s.client.NamespaceAddress(), Request: *w.IDField})
+	if err == nil || s.Err() != nil {
 		return
 	}
-	s.undone(w.Key.Name, err)
-}
-
-// leftNothing cancels a wait whose resend was denied, and reports whether the session has nothing from it.
-func (w Request[Req, Res]) leftNothing() bool {
-	s, kind, name := w.Session, w.Key.Kind, w.Key.Name
-	if w.Withdraw == nil || !w.grants {
-		return false
+	if w.Revert != nil && fault.Is(err, fault.WrongState) {
+		s.released(w.Name, w.Revert(s.Ctx))
+		return
 	}
-	if w.Key.Ask == 0 && kind != conclavev1.Lost_KIND_CLAIM && s.Contested(kind, name) {
-		return false // Withdraw would send nothing
+	// Otherwise WRONG_STATE is the response for a wait that began before the upgrade was finalized.
+	if e := fault.From(err); e.UnknownCall || e.Has(fault.NotUpgraded, fault.Unimplemented, fault.WrongState) {
+		if w.Expires {
+			return // the worker's other handlers may finish
+		}
+		s.revocable.Store(true)
+		err = fmt.Errorf("%w; %s", err, needsUpgrade)
 	}
-	if err := w.Withdraw(s.Ctx); err != nil && !fault.Is(err, fault.TicketNotFound) {
-		return false
-	}
-	if w.Key.Ask != 0 {
-		return true // CancelLocks releases any grant. The others miss one that needed no wait.
-	}
-	listed, err := s.ListGrants(s.Ctx)
-	known := s.Grants.Snapshot()
-	return err == nil && !slices.ContainsFunc(listed, func(key Key) bool {
-		return key.Kind == kind && key.Name == name && !slices.ContainsFunc(known, func(b OpenGrant) bool { return b.Key == key })
-	})
-}
-
-// undone ends the session if undoing a request for name has failed, for example because a permission was
-// revoked.
-func (s *Session) undone(name string, err error) {
-	if err != nil && !fault.IsOutcome(err) {
-		s.giveUp(fmt.Sprintf("a request for %q could not be undone: %v", name, err))
-	}
+	s.giveUp(fmt.Sprintf("a request for %q could not be canceled: %v", w.Name, err))
 }

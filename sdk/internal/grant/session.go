@@ -63,8 +63,11 @@ type Session struct {
 	renewals    renewals
 	Queues      Queues
 	checkClaims func()
-	// Asks is the last number of a request that has its own QueueKey.
+	// Asks is the last number of a request for several mutexes, or for a share.
 	Asks atomic.Uint64
+	// revocable is set if the session was given up only because the cluster cannot cancel a request yet.
+	// Closing it still revokes the lease, which ends that request. The CLI's wrappers rely on this.
+	revocable atomic.Bool
 
 	losses    sync.Once     // starts watchLosses
 	listening atomic.Bool   // whether the loss stream is open
@@ -119,18 +122,18 @@ func (s *Session) KeepAlive(ctx context.Context, stopped func()) error {
 	return nil
 }
 
-// End stops the session's goroutines. It returns false if the session had already
-// ended.
-func (s *Session) End(message string) bool {
+// End stops the session's goroutines. It reports whether the caller may revoke the lease, which it
+// must not if the session had already ended.
+func (s *Session) End(reason, message string) bool {
 	for _, b := range s.Blocks.list() {
 		if b.implicit {
 			b.end()
 		}
 	}
 	live := s.Ctx.Err() == nil
-	s.Deadline.Stop(s.client.Errors.New(fault.SessionClosed, message))
+	s.Deadline.Stop(s.client.Errors.New(reason, message))
 	s.Join()
-	return live
+	return s.revocable.Swap(false) || live
 }
 
 // Join waits for the goroutines of a session that has ended.

@@ -24,7 +24,7 @@ func session(t *testing.T) *Session {
 	c := call.New(call.Config{
 		URLs: []string{"http://a"}, RequestTimeout: time.Second, Log: log, Warnings: log, Errors: errs,
 		Connections: connection.Config{HTTPClient: &http.Client{Transport: silence{}}, Alone: true},
-		NewWatches:  func(*connection.Pool, string, func([]string)) any { return nil },
+		NewWatches:  func(*connection.Pool, string, func([]string)) call.Watches { return nil },
 	})
 	t.Cleanup(c.Close)
 	s := NewSessions(c, nil, false).Open(Config{ID: 1, Sent: Now(), TTL: 10 * time.Second, CheckClaims: func() {}})

@@ -5,8 +5,10 @@ import (
 	"sync"
 	"time"
 
+	"github.com/conclavehq/conclave/internal/api/procedures"
 	"github.com/conclavehq/conclave/internal/api/sessions"
 	"github.com/conclavehq/conclave/internal/pause"
+	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
 	"github.com/conclavehq/conclave/sdk/internal/call"
 	"github.com/conclavehq/conclave/sdk/internal/grant"
 )
@@ -48,18 +50,18 @@ type awaitedClaim struct {
 	renewals int
 	arrived  grant.Stamp
 	claimFor time.Duration
-	wait     time.Duration               // how long the service may take
-	withdraw func(context.Context) error // cancels the wait; nil if the request does not wait
+	wait     time.Duration // how long the service may take
+	queue    string
 	answered chan struct{}
 }
 
 // awaitClaims notes a request for claims that is about to be sent. The caller calls answered
 // when the session's keeper has the claims of the response.
-func (s *Session) awaitClaims(claimFor, wait time.Duration, withdraw func(context.Context) error) (answered func()) {
+func (s *Session) awaitClaims(queue string, claimFor, wait time.Duration) (answered func()) {
 	answered = func() {}
 	a := &s.awaited
 	sessions.Between(s.lease.Deadline.Now().Cluster, func() {
-		claim := &awaitedClaim{sent: s.lease.Deadline.Now(), claimFor: claimFor, wait: wait, withdraw: withdraw, answered: make(chan struct{})}
+		claim := &awaitedClaim{sent: s.lease.Deadline.Now(), claimFor: claimFor, wait: wait, queue: queue, answered: make(chan struct{})}
 		a.mu.Lock()
 		defer a.mu.Unlock()
 		if a.open == nil {
@@ -94,14 +96,16 @@ func (a *awaitedClaims) left(limit, grace time.Duration) time.Duration {
 }
 
 // settleClaimRequests waits for the responses that are due. A request that arrived late is still
-// waiting on the server, where only real time passes meanwhile, so its wait is canceled.
+// waiting on the server, where only real time passes meanwhile, so its wait is ended. CancelRequest
+// would also take back the jobs of a response in transit.
 func (s *Session) settleClaimRequests(ctx context.Context) error {
 	for _, claim := range s.awaited.overdue(s.lease.Deadline.Now()) {
 		for delay := grant.UndoPause; pause.Unless(ctx, claim.answered, delay); delay = min(2*delay, call.BackoffLast) {
-			if claim.withdraw == nil {
+			if claim.wait == 0 {
 				continue
 			}
-			if err := claim.withdraw(ctx); err != nil {
+			req := &conclavev1.CancelClaimRequest{Namespace: s.calls.NamespaceAddress(), Queue: claim.queue, LeaseId: s.lease.ID()}
+			if _, err := call.Mutate(ctx, s.calls, procedures.CancelClaim, req, &req.RequestId); err != nil {
 				s.calls.Log.Debug("canceling an overdue wait for jobs", "error", err)
 			}
 		}

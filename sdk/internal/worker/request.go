@@ -39,11 +39,11 @@ func (w *Worker) claimRequest(n int, cfg Options) *conclavev1.ClaimJobsRequest {
 func (w *Worker) claimOnce(ctx context.Context, n int, wait time.Duration, cfg Options) ([]*Job, error) {
 	req := w.claimRequest(n, cfg)
 	req.Namespace = w.session.calls.NamespaceAddress()
-	claim := grant.Request[*conclavev1.ClaimJobsRequest, *conclavev1.ClaimJobsResponse]{
-		Key: grant.QueueKey{Kind: conclavev1.Lost_KIND_CLAIM, Name: w.name}, Method: procedures.ClaimJobs, Req: req, IDField: &req.RequestId,
-	}
 	if wait > 0 {
-		req.Wait, claim.Withdraw = durationpb.New(wait), w.cancelClaim
+		req.Wait = durationpb.New(wait)
+	}
+	claim := grant.Request[*conclavev1.ClaimJobsRequest, *conclavev1.ClaimJobsResponse]{
+		Method: procedures.ClaimJobs, Req: req, IDField: &req.RequestId, Waits: wait > 0, Expires: true,
 	}
 	return sendClaim(ctx, w, cfg, wait, claim, (*conclavev1.ClaimJobsResponse).GetJobs)
 }
@@ -89,13 +89,7 @@ func (w *Worker) ackAndClaim(ctx context.Context, done []*Job, want demand, cfg 
 		claim := w.claimRequest(want.slots+want.ahead, cfg)
 		claim.Ahead = int32(want.ahead)
 		req.Success = append(req.Success, &conclavev1.TxnOp{Op: &conclavev1.TxnOp_ClaimJobs{ClaimJobs: claim}})
-		txn := grant.Request[*conclavev1.TxnRequest, *conclavev1.TxnResponse]{
-			// No cancel can hit this request, so it need not wait until other requests are undone.
-			Key:    grant.QueueKey{Kind: conclavev1.Lost_KIND_CLAIM, Name: w.name, Ask: w.session.lease.Asks.Add(1)},
-			Method: procedures.Txn, Req: req, IDField: &req.RequestId,
-		}
-		// If only the claim has failed, the next claim reports why.
-		got.jobs, _ = sendClaim(ctx, w, cfg, 0, txn, func(res *conclavev1.TxnResponse) []*conclavev1.ClaimedJob {
+		jobsOf := func(res *conclavev1.TxnResponse) []*conclavev1.ClaimedJob {
 			results := res.GetResponses()
 			if len(results) <= len(acking) {
 				return nil
@@ -104,7 +98,20 @@ func (w *Worker) ackAndClaim(ctx context.Context, done []*Job, want demand, cfg 
 			claimed := results[len(acking)].GetClaimJobs()
 			allowsAhead.Store(claimed.GetAllowsAhead())
 			return claimed.GetJobs()
-		})
+		}
+		txn := grant.Request[*conclavev1.TxnRequest, *conclavev1.TxnResponse]{
+			Method: procedures.Txn, Req: req, IDField: &req.RequestId,
+			GiveBack: func(ctx context.Context, res *conclavev1.TxnResponse) error { // the response may arrive after this call has returned
+				var claims []unstarted
+				for _, job := range jobsOf(res) {
+					claims = append(claims, unstarted{w.name, job.GetJobId(), job.GetReceipt()})
+				}
+				w.session.returnClaims(ctx, claims, stoppedWaiting)
+				return nil // a claim that nobody extends expires by itself
+			},
+		}
+		// If only the claim has failed, the next claim reports why.
+		got.jobs, _ = sendClaim(ctx, w, cfg, 0, txn, jobsOf)
 	case len(acking) > 1:
 		if _, err := call.Mutate(ctx, w.session.calls, procedures.Txn, req, &req.RequestId); err == nil {
 			ack()
@@ -117,22 +124,14 @@ func (w *Worker) ackAndClaim(ctx context.Context, done []*Job, want demand, cfg 
 }
 
 // sendClaim sends a request that claims jobs, and returns the jobs that the application may start. jobsOf
-// returns the jobs of a response, which may arrive after sendClaim has returned.
+// returns the jobs of a response.
 func sendClaim[Req, Res procedures.Message](
 	ctx context.Context, w *Worker, cfg Options, wait time.Duration, claim grant.Request[Req, Res], jobsOf func(Res) []*conclavev1.ClaimedJob,
 ) ([]*Job, error) {
 	s := w.session
 	defer s.requesting(w.name)()
-	claim.Session, claim.Settled = s.lease, s.requesting(w.name)
-	claim.GiveBack = func(_ context.Context, res Res) error {
-		var claims []unstarted
-		for _, job := range jobsOf(res) {
-			claims = append(claims, unstarted{w.name, job.GetJobId(), job.GetReceipt()})
-		}
-		s.returnClaims(s.lease.Ctx, claims, stoppedWaiting)
-		return nil // a claim that nobody extends expires by itself
-	}
-	defer s.awaitClaims(cfg.ClaimFor, wait, claim.Withdraw)()
+	claim.Session, claim.Name, claim.Settled = s.lease, w.name, s.requesting(w.name)
+	defer s.awaitClaims(w.name, cfg.ClaimFor, wait)()
 	sent := s.lease.Deadline.Now()
 	res, granted, err := claim.Acquire(ctx, func(res Res) []grant.Key {
 		claimed := jobsOf(res)
@@ -191,17 +190,6 @@ func (w *Worker) deliver(ctx context.Context, jobs, unconfirmed []*Job) (ready [
 		return nil, call.ContextError(ctx)
 	}
 	return nil, err
-}
-
-func (w *Worker) cancelClaim(ctx context.Context) error {
-	s := w.session
-	req := &conclavev1.CancelClaimRequest{
-		Namespace: s.calls.NamespaceAddress(),
-		Queue:     w.name,
-		LeaseId:   s.lease.ID(),
-	}
-	_, err := call.Mutate(ctx, s.calls, procedures.CancelClaim, req, &req.RequestId)
-	return err
 }
 
 // processID distinguishes this process from containers that have the same host name and PID.

@@ -2,7 +2,6 @@ package worker
 
 import (
 	"context"
-	"errors"
 	"maps"
 	"slices"
 	"sync"
@@ -170,7 +169,7 @@ func blameless(jobs []*Job) (claims []unstarted) {
 		first := !seen[in]
 		seen[in] = true
 		started, work := j.progress()
-		stopping := work != nil && work.Err() != nil && !errors.Is(context.Cause(work), fault.ErrSessionClosed)
+		stopping := work != nil && work.Err() != nil && !fault.Is(context.Cause(work), fault.SessionClosed, fault.Closed)
 		if stopping || !started && !first {
 			claims = append(claims, j.unstarted())
 		}

@@ -45,7 +45,6 @@ const (
 	noFork      = "its runtime does not continue in a forked child"
 	noGevent    = "only threads of Python can be patched by gevent"
 	noDowngrade = "only the Go SDK can downgrade a hold"
-	ownSessions = "a Go program opens the sessions of its locks, workers and registrations itself"
 	oneAhead    = "a single handler claims nothing ahead, because it could block the return of those jobs"
 	ownLoop     = "an election loop or a worker has its own thread, outside the caller's block"
 	syncForks   = "a forked child has no event loop; the synchronous client tests the core's hooks"
@@ -54,19 +53,6 @@ const (
 var notForGo = map[string]string{
 	"Fork": noFork, "ForkWithoutHooks": noFork, "Presence/Fork": noFork, "Presence/ForkedChildOutlives": noFork,
 	"GreenThreads": noGevent,
-
-	"RegistrationInTheBackground":          ownSessions,
-	"RegistrationTakesOverAfterRejections": ownSessions,
-	"RegistrationWaitsForItsID":            ownSessions,
-	"RejoinsAfterALostSession":             ownSessions,
-	"Shared/BrokenLockKeepsItsSession":     ownSessions,
-	"Shared/CallersExcludeEachOther":       ownSessions,
-	"Shared/DeniedDeregistration":          ownSessions,
-	"Shared/DeniedRelease":                 ownSessions,
-	"Shared/LostSession":                   ownSessions,
-	"Shared/OneBrokenLock":                 ownSessions,
-	"Shared/Registrations":                 ownSessions,
-	"WorkerOutlastsItsClaims":              ownSessions,
 }
 
 var notForPython = map[string]string{"UnknownDowngrade": noDowngrade}

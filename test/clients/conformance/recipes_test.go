@@ -114,6 +114,7 @@ func main() {
 	s, err = c.NewSession(ctx); check(err)
 	check(snippets[os.Args[1]]())
 	check(s.Close(ctx))
+	check(c.Close())
 }
 `
 

@@ -3,7 +3,9 @@ package conformance
 import (
 	"context"
 	"errors"
+	"maps"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -184,18 +186,70 @@ func (g sdkGrant) breakNamesItsUser(r *rig) {
 func TestSDKGrants(t *testing.T) {
 	testtier.Full(t)
 	c, _ := productionCluster(t)
-	runSDKGrantCases(t, c)
+	runSDKGrantCases(t, c, sdkGrantCases)
 }
 
-// Promise U1: applications may be upgraded before their cluster.
+// Promise U1: the CLI's wrappers use explicit sessions, and are upgraded with their node. A node of the last release
+// does not report a lost grant to a retry, so a renewal finds that loss.
 func TestSDKGrantsOnTheLastRelease(t *testing.T) {
 	testtier.Full(t)
 	c, _ := productionClusterOf(t, launch.Release(t, launch.LastRelease()))
-	runSDKGrantCases(t, c)
+	cases := maps.Clone(sdkGrantCases)
+	cases["BreakBeforeAResentGrant"] = sdkGrant.breakBeforeAnUnmarkedResend
+	runSDKGrantCases(t, c, cases)
+	for _, name := range []string{"lock", "lead", "work"} {
+		t.Run("WrapperLeavesNoWaiter/"+name, func(t *testing.T) {
+			(&player{cluster: c, client: wrapper, start: wrapper.driver(t)}).run(t, name, wrapperLeavesNoWaiter(name))
+		})
+	}
+	t.Run("SharedSessionNamesTheUpgrade", func(t *testing.T) { runSDKCase(t, c, sharedSessionNamesTheUpgrade) })
 }
 
-func runSDKGrantCases(t *testing.T, c *cluster) {
-	for name, steps := range sdkGrantCases {
+// Promise R7
+func (g sdkGrant) breakBeforeAnUnmarkedResend(r *rig) {
+	s := r.sessionOf(r.streamless(g.task), ttl)
+	arrived, deliver := r.delay(g.method)
+	var held context.Context
+	taken := inBackground(func() (err error) {
+		held, err = g.take(r, s)
+		return err
+	})
+	r.await("the grant", arrived)
+	g.interrupt(r)
+	deliver <- false
+	err := r.result("the call", taken)
+	if err == nil {
+		r.holdsUntil(s, time.Now().Add(s.TTL()*9/10)) // only a renewal that was sent after the break reaches that
+		err = context.Cause(held)
+	}
+	r.require(errors.Is(err, conclave.ErrLost), "the broken grant has the error %v", err)
+}
+
+// The session would outlast the case.
+func wrapperLeavesNoWaiter(op string) func(*rig) {
+	return func(r *rig) {
+		kind := map[string]*grantKind{"lock": lockGrant, "lead": termGrant, "work": jobGrant}[op]
+		if kind != jobGrant {
+			r.must(kind.succeed(r.brief(), r, r.rival()).err)
+		} else {
+			r.must(r.root.Queue(resource).Set(r.brief(), conclave.MaxRunning(1))) // creates it
+		}
+		wait := r.start(op, fields{"name": resource, "value": "v", "ttl_ms": longTTL, "claim_ms": longTTL, "concurrency": 1})
+		r.until("the wait", func() bool { return kind.awaited(r) })
+		wait.canceled().response()
+		r.require(!kind.awaited(r), "the wrapper has left its wait behind")
+	}
+}
+
+func sharedSessionNamesTheUpgrade(r *rig) {
+	m := r.direct(profile.ClientPort, profile.Lock).Mutex(resource, conclave.Reentrant())
+	r.must(errorOf(m.Lock(r.brief())))
+	err := errorOf(m.Lock(r.brief()))
+	r.require(errors.Is(err, conclave.ErrNotUpgraded) && strings.Contains(err.Error(), "finalize"), "the second caller got %v", err)
+}
+
+func runSDKGrantCases(t *testing.T, c *cluster, cases map[string]func(sdkGrant, *rig)) {
+	for name, steps := range cases {
 		for kind, grant := range sdkGrants {
 			t.Run(name+"/"+kind, func(t *testing.T) { runSDKCase(t, c, func(r *rig) { steps(grant, r) }) })
 		}

@@ -44,7 +44,7 @@ func mutexRules(t *trial) {
 	t.Rejected("M6", "a request that does not wait", err, conclave.ErrHeld)
 	t.Equal("M6", "the token in the rejection, and the revision", []any{details(err).Token, t.revision()}, []any{hold.Token(), before})
 	t.Rejected("M7", "a second request of the holder", errOf(first.Mutex("m").TryLock(ctx)), conclave.ErrAlreadyHeld)
-	again := must(first.Mutex("m", delay, conclave.Reentrant()).Lock(ctx))
+	again := must(first.Mutex("m", delay, conclave.Reentrant()).Lock(first.Keeping(ctx, hold.Ref())))
 	t.Equal("M7", "the token of a reentrant request", again.Token(), hold.Token())
 	t.Rejected("M8", "a release with another token", t.sdk.ReleaseMutex(ctx, "m", hold.Token()+1), conclave.ErrStaleToken)
 	t.Rejected("M8", "a release of a free mutex", t.sdk.ReleaseMutex(ctx, "free", hold.Token()), conclave.ErrNotHeld)

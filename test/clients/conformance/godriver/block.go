@@ -15,27 +15,24 @@ import (
 
 var errApplication = errors.New("the application has failed")
 
-// block runs code under a grant. Its session stays open, so that a grant that the SDK forgets is noticed.
+// block runs code under a grant.
 func (o *operation) block() (_ fields, err error) {
 	ctx, _ := signal.NotifyContext(o.ctx, syscall.SIGTERM) // for the rest of the process
-	if o.session, err = client.NewSession(ctx, o.sessionOptions()...); err != nil {
-		return nil, err
-	}
 	code := o.form()
-	switch s := o.session; o.Grant {
+	switch ttl := o.ttl(); o.Grant {
 	case "lock":
-		err = s.Mutex(o.Name).Do(ctx, func(ctx context.Context, _ *conclave.Hold) error { return code(ctx) })
+		err = client.Mutex(o.Name, ttl).Do(ctx, func(ctx context.Context, _ *conclave.Hold) error { return code(ctx) })
 	case "locks":
-		err = s.All(s.Mutex(o.Name), s.Mutex(o.Name+"-2")).Do(ctx, func(ctx context.Context, _ conclave.Holds) error { return code(ctx) })
+		err = client.Locks(client.Mutex(o.Name, ttl), client.Mutex(o.Name+"-2")).Do(ctx, func(ctx context.Context, _ conclave.Holds) error { return code(ctx) })
 	case "barrier":
-		err = s.Barrier(o.Name, 1, conclave.BreakOnLoss).Do(ctx, func(ctx context.Context, _ *conclave.Round) error { return code(ctx) })
+		err = client.Barrier(o.Name).Do(ctx, 1, func(ctx context.Context, _ *conclave.Round) error { return code(ctx) }, conclave.BreakOnLoss, ttl)
 	case "term":
-		err = s.Election(o.Name).Run(ctx, "", func(ctx context.Context, _ *conclave.Term) error { return code(ctx) })
+		err = client.Election(o.Name).Run(ctx, "", func(ctx context.Context, _ *conclave.Term) error { return code(ctx) }, ttl)
 	case "job":
-		err = s.Worker(o.Name, conclave.WithClaimFor(millis(o.TTL))).Work(ctx, o.Concurrency,
-			func(ctx context.Context, _ *conclave.Job) error { return code(ctx) }, conclave.FinishWithin(millis(o.Grace)))
+		err = client.Queue(o.Name).Work(ctx, func(ctx context.Context, _ *conclave.Job) error { return code(ctx) },
+			ttl, conclave.WithClaimFor(millis(o.TTL)), conclave.WithConcurrency(o.Concurrency), conclave.FinishWithin(millis(o.Grace)))
 	case "partitions":
-		err = s.Partitions(o.Name, 1).Do(ctx, func(ctx context.Context, _ conclave.Partitions) error { return code(ctx) })
+		err = client.Partitions(o.Name, 1, ttl).Do(ctx, func(ctx context.Context, _ conclave.Partitions) error { return code(ctx) })
 	default:
 		err = fmt.Errorf("unknown grant %q", o.Grant)
 	}
@@ -104,19 +101,15 @@ func (o *operation) code(ctx context.Context) error {
 // waiting makes a wait within a second block. In the form "late", it does so after the signal.
 func (o *operation) waiting(ctx context.Context) error {
 	defer o.emit(fields{"event": "exit"}, nil)
-	s, err := client.NewSession(ctx, o.sessionOptions()...)
-	if err != nil {
-		return err
-	}
-	return s.Mutex("middle", conclave.FinishWithin(time.Hour)).Do(ctx, func(ctx context.Context, _ *conclave.Hold) error {
+	return client.Mutex("middle", o.ttl(), conclave.FinishWithin(time.Hour)).Do(ctx, func(ctx context.Context, _ *conclave.Hold) error {
 		if o.emit(fields{"event": "enter"}, nil); o.Form == "late" {
 			<-ctx.Done()
 		}
-		return o.wait(ctx, s)
+		return o.wait(ctx)
 	})
 }
 
-func (o *operation) wait(ctx context.Context, s *conclave.Session) (err error) {
+func (o *operation) wait(ctx context.Context) (err error) {
 	const name = "inner"
 	succeeded := func() error {
 		o.emit(fields{"event": name}, nil)
@@ -126,15 +119,15 @@ func (o *operation) wait(ctx context.Context, s *conclave.Session) (err error) {
 	elected := func(context.Context, *conclave.Term) error { return succeeded() }
 	switch o.Value {
 	case "lock":
-		return s.Mutex(name).Do(ctx, locked)
+		return client.Mutex(name).Do(ctx, locked)
 	case "semaphore":
-		return s.Semaphore(name, 2).Do(ctx, locked)
+		return client.Semaphore(name, 2).Do(ctx, locked)
 	case "term":
-		return s.Election(name).Lead(ctx, "", elected)
+		return client.Election(name).Lead(ctx, "", elected)
 	case "loop":
-		return s.Election(name).Run(ctx, "", elected)
+		return client.Election(name).Run(ctx, "", elected)
 	case "worker":
-		return s.Worker(name).Work(ctx, 1, func(context.Context, *conclave.Job) error { return succeeded() })
+		return client.Queue(name).Work(ctx, func(context.Context, *conclave.Job) error { return succeeded() })
 	case "rate":
 		err = client.Rate(name, conclave.Per(time.Hour, 1)).Wait(ctx)
 	case "job":

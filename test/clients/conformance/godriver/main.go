@@ -25,7 +25,7 @@ type request struct {
 	Check, CA                      string
 	Every                          int64 `json:"every_ms"`
 	Shared, Txn, Direct, Read      bool
-	Parse                          bool
+	Parse, Background              bool
 	Delay                          int64 `json:"delay_ms"`
 	Slots, Concurrency             int
 	Revision                       conclave.Revision

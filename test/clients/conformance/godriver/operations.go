@@ -47,7 +47,7 @@ func (o *operation) run() (fields, error) {
 	case "block":
 		return o.block()
 	case "close":
-		return nil, earlier(o.Of).session.Close(o.ctx)
+		return nil, client.Close()
 	case "step":
 		_, err := client.Txn().Then(o.running().OpAck(), conclave.OpEnqueue(o.Name, nil)).Commit(o.ctx)
 		return nil, err
@@ -70,7 +70,7 @@ func (o *operation) run() (fields, error) {
 		}
 		return fields{"held": earlier(o.Of).hold.Held()}, nil
 	case "skip":
-		return fields{"held": earlier(o.Of).session.Remaining() > millis(o.Skip)}, nil
+		return fields{"held": earlier(o.Of).hold.Remaining() > millis(o.Skip)}, nil
 	case "downgrade":
 		ctx, cancel := o.limited()
 		defer cancel()
@@ -84,12 +84,9 @@ func (o *operation) run() (fields, error) {
 		earlier(o.Of).cancel()
 		return nil, nil
 	case "lead":
-		return nil, client.Election(o.Name).Run(o.ctx, o.Value, o.lead, conclave.WithTTL(cmp.Or(millis(o.TTL), 10*time.Second)))
+		return nil, client.Election(o.Name).Run(o.ctx, o.Value, o.lead, o.ttl())
 	case "work":
-		return nil, client.WithSession(o.ctx, func(ctx context.Context, s *conclave.Session) error {
-			o.release = func() error { return s.Close(o.ctx) }
-			return s.Worker(o.Name, conclave.WithClaimFor(millis(o.Claim))).Work(ctx, o.Concurrency, o.handle, conclave.FinishWithin(millis(o.Grace)))
-		}, o.sessionOptions()...)
+		return nil, o.work()
 	case "finish":
 		if earlier(o.Of).Op == "block" {
 			earlier(o.Of).finish <- o.Value
@@ -132,11 +129,8 @@ func stall() error {
 	return nil
 }
 
-func (o *operation) sessionOptions() []conclave.SessionOption {
-	if o.TTL == 0 {
-		return nil
-	}
-	return []conclave.SessionOption{conclave.WithTTL(millis(o.TTL))}
+func (o *operation) ttl() conclave.SessionOption {
+	return conclave.WithTTL(cmp.Or(millis(o.TTL), 10*time.Second))
 }
 
 // reportLoss sends an event when a context ends, unless the driver has ended it.
@@ -149,7 +143,7 @@ func (o *operation) reportLoss(ctx context.Context) {
 }
 
 func (o *operation) openSession() (err error) {
-	if o.session, err = client.NewSession(o.ctx, o.sessionOptions()...); err == nil {
+	if o.session, err = client.NewSession(o.ctx, o.ttl()); err == nil {
 		o.release = func() error { return o.session.Close(o.ctx) }
 		o.reportLoss(o.session.Context())
 	}
@@ -157,48 +151,60 @@ func (o *operation) openSession() (err error) {
 }
 
 func (o *operation) lock() (_ fields, err error) {
-	ctx, own := o.ctx, o.Session == 0 && o.Inside == 0
+	ctx := o.ctx
 	switch {
 	case o.Inside != 0:
-		o.session, ctx = earlier(o.Inside).session, earlier(o.Inside).hold.Context()
-		for outer := earlier(o.Inside).Inside; outer != 0; outer = earlier(outer).Inside { // as in nested calls of Do
-			ctx = o.session.Keeping(ctx, earlier(outer).hold.Ref())
-		}
+		outer := earlier(o.Inside)
+		o.session, o.TTL, ctx = outer.session, outer.TTL, outer.inside()
 	case o.Session != 0:
 		o.session = earlier(o.Session).session
-	default:
-		if o.session, err = client.NewSession(ctx, o.sessionOptions()...); err != nil {
-			return nil, err
-		}
-	}
-	closeOwn := func() {
-		if own {
-			_ = o.session.Close(context.Background()) // it expires otherwise
-		}
 	}
 	var opts []conclave.MutexOption
+	var in interface {
+		Mutex(string, ...conclave.MutexOption) *conclave.Mutex
+		Semaphore(string, int, ...conclave.MutexOption) *conclave.Mutex
+	} = o.session
+	if o.session == nil {
+		in, opts = client, append(opts, o.ttl())
+	}
 	if o.Shared {
 		opts = append(opts, conclave.Shared())
 	}
 	if o.Timeout > 0 {
 		opts = append(opts, conclave.WithWait(millis(o.Timeout)))
 	}
-	mutex := o.session.Mutex(o.Name, opts...)
+	mutex := in.Mutex(o.Name, opts...)
 	if o.Slots > 0 {
-		mutex = o.session.Semaphore(o.Name, o.Slots, opts...)
+		mutex = in.Semaphore(o.Name, o.Slots, opts...)
 	}
 	if o.hold, err = mutex.Lock(ctx); err != nil {
-		closeOwn()
 		return nil, err
 	}
 	o.release = func() error {
-		defer closeOwn()
 		ctx, cancel := context.WithTimeout(o.ctx, millis(10_000)) // the other clients have a default timeout
 		defer cancel()
 		return o.hold.Unlock(ctx)
 	}
 	o.reportLoss(o.hold.Context())
 	return fields{"token": o.hold.Token()}, nil
+}
+
+// inside returns a context inside a hold and those around it, as in nested calls of Do.
+func (o *operation) inside() context.Context {
+	holds := conclave.Holds{o.hold}
+	for outer := o.Inside; outer != 0; outer = earlier(outer).Inside {
+		holds = append(holds, earlier(outer).hold)
+	}
+	return holds.Context()
+}
+
+func (o *operation) work() error {
+	o.release = client.Close
+	opts := []conclave.WorkOption{conclave.WithClaimFor(millis(o.Claim)), conclave.WithConcurrency(o.Concurrency), conclave.FinishWithin(millis(o.Grace))}
+	if o.TTL != 0 {
+		opts = append(opts, o.ttl())
+	}
+	return client.Queue(o.Name).Work(o.ctx, o.handle, opts...)
 }
 
 func (o *operation) lead(ctx context.Context, term *conclave.Term) error {
@@ -235,12 +241,24 @@ func (o *operation) follow() (fields, error) {
 }
 
 func (o *operation) handle(ctx context.Context, job *conclave.Job) error {
-	if string(job.Body) == "fast" {
+	value := string(job.Body)
+	switch {
+	case o.Parse:
+		if err := job.JSON(&value); err != nil {
+			return err
+		}
+	case value == "fast":
 		return nil
+	case value == "spawns":
+		if _, err := client.Queue("next").Enqueue(ctx, nil); err != nil {
+			return err
+		}
+		_, err := client.Txn().Then(conclave.OpEnqueue("next", nil)).Commit(ctx)
+		return err
 	}
 	outcome := make(chan string, 1)
 	o.handlers.Store(job.ID, &handler{job, ctx, outcome})
-	o.emit(fields{"event": "job", "job": job.ID, "value": string(job.Body), "attempt": job.Attempt, "token": job.Receipt, "key": job.Key, "headers": job.Headers}, nil)
+	o.emit(fields{"event": "job", "job": job.ID, "value": value, "attempt": job.Attempt, "token": job.Receipt, "key": job.Key, "headers": job.Headers}, nil)
 	select {
 	case failure := <-outcome:
 		switch failure {
@@ -351,6 +369,10 @@ func (o *operation) enqueue() (fields, error) {
 	}
 	if o.Backoff > 0 {
 		opts = append(opts, conclave.WithBackoff(millis(o.Backoff), millis(cmp.Or(o.MaxBackoff, o.Backoff))))
+	}
+	if o.Parse {
+		id, err := client.Queue(o.Name).EnqueueJSON(ctx, o.Value, opts...)
+		return fields{"job": id}, err
 	}
 	id, err := client.Queue(o.Name).Enqueue(ctx, []byte(o.Value), opts...)
 	return fields{"job": id}, err

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"context"
 	"errors"
 	"io"
 	"net/http"
@@ -16,38 +15,24 @@ func (o *operation) register() error {
 	if err != nil {
 		return err
 	}
-	instance := conclave.Instance{Service: o.Name, ID: o.Key, Address: o.Value}
+	opts := []conclave.RegisterOption{conclave.WithInstanceID(o.Key), o.ttl()}
 	if o.Check != "" {
-		instance.Status = conclave.InstanceStarting
+		opts = append(opts, conclave.WithCheck(millis(o.Every), conclave.CheckHTTPS(o.Check, trust)))
 	}
-	registered, ended := make(chan struct{}), make(chan error, 1)
-	announce := sync.OnceFunc(func() { close(registered) })
+	registered := sync.OnceValues(func() (*conclave.Registration, error) { return client.Register(o.ctx, o.Name, o.Value, opts...) })
 	o.release = func() error {
-		o.cancel()
-		if err := <-ended; !errors.Is(err, context.Canceled) { // o.cancel may interrupt a call
+		r, err := registered()
+		if err != nil {
 			return err
 		}
+		return r.Deregister(o.ctx)
+	}
+	if o.Background {
+		go registered()
 		return nil
 	}
-	go func() {
-		ended <- client.WithSession(o.ctx, func(ctx context.Context, s *conclave.Session) error {
-			r, err := s.Register(ctx, instance)
-			if err == nil {
-				if o.Check != "" {
-					r.KeepChecked(millis(o.Every), conclave.CheckHTTPS(o.Check, trust))
-				}
-				announce()
-				<-ctx.Done()
-			}
-			return err
-		}, o.sessionOptions()...)
-	}()
-	select {
-	case <-registered:
-		return nil
-	case err := <-ended:
-		return err
-	}
+	_, err = registered()
+	return err
 }
 
 // balancers has a balancer for each service.
