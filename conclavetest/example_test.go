@@ -18,15 +18,14 @@ func ExampleServer_Elapse() {
 	srv := conclavetest.Start(t)
 	c := srv.Client(t)
 
-	living, _ := c.NewSession(ctx)
 	dead, _ := c.NewSession(ctx)
-	hold, _ := living.Mutex("invoice/1").Lock(ctx)
+	hold, _ := c.Mutex("invoice/1").Lock(ctx)
 	_, _ = dead.Mutex("invoice/2").Lock(ctx)
 	dead.Detach() // nobody renews it any more
 
 	srv.Elapse(t, time.Hour)
 	fmt.Println("the living one holds its lock:", hold.Held())
-	_, err := living.Mutex("invoice/2").TryLock(ctx)
+	_, err := c.Mutex("invoice/2").TryLock(ctx)
 	fmt.Println("the other lock:", err)
 	// Output:
 	// the living one holds its lock: true
@@ -41,8 +40,7 @@ func ExampleLine_Cut() {
 	srv := conclavetest.Start(t)
 	line := srv.Line(t)
 
-	s, _ := line.Client(t).NewSession(ctx, conclave.WithTTL(10*time.Second))
-	hold, _ := s.Mutex("invoice/1").Lock(ctx)
+	hold, _ := line.Client(t).Mutex("invoice/1", conclave.WithTTL(10*time.Second)).Lock(ctx)
 	line.Cut()
 	srv.Elapse(t, 10*time.Second)
 	<-hold.Context().Done()

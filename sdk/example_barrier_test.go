@@ -10,7 +10,7 @@ import (
 )
 
 // Three workers load their parts at the same time, and go on when all have loaded theirs.
-func ExampleSession_Barrier() {
+func ExampleClient_Barrier() {
 	ctx := context.Background()
 	client, err := conclave.Dial(ctx, endpoints)
 	if err != nil {
@@ -22,15 +22,10 @@ func ExampleSession_Barrier() {
 	var workers sync.WaitGroup
 	for i := range 3 {
 		workers.Go(func() {
-			s, err := client.NewSession(ctx)
-			if err != nil {
-				log.Fatal(err)
-			}
-			defer s.Close(ctx)
-			err = s.Barrier("example/load", 3, conclave.BreakOnLoss).Do(ctx, func(context.Context, *conclave.Round) error {
+			err := client.Barrier("example/load").Do(ctx, 3, func(context.Context, *conclave.Round) error {
 				loaded.Store(i, true)
 				return nil
-			})
+			}, conclave.BreakOnLoss)
 			if err != nil {
 				log.Fatal(err)
 			}

@@ -17,13 +17,8 @@ func ExampleWithReleaseOnDisconnect() {
 		log.Fatal(err)
 	}
 	defer c.Close()
-	s, err := c.NewSession(ctx)
-	if err != nil {
-		log.Fatal(err)
-	}
-	defer s.Close(ctx)
 
-	err = s.Mutex("example/takeover").Do(ctx, func(ctx context.Context, hold *conclave.Hold) error {
+	err = c.Mutex("example/takeover").Do(ctx, func(ctx context.Context, hold *conclave.Hold) error {
 		// The guard rejects the write if the lock has passed on.
 		_, err := c.Txn().If(hold.Guard()).Then(conclave.OpPut("example/takeover/state", "done")).Commit(ctx)
 		return err

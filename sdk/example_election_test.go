@@ -10,20 +10,15 @@ import (
 
 // Lead waits to lead, runs a function while it leads, and resigns when the
 // function returns.
-func ExampleCandidacy_Lead() {
+func ExampleElection_Lead() {
 	ctx := context.Background()
 	c, err := conclave.Dial(ctx, endpoints)
 	if err != nil {
 		log.Fatal(err)
 	}
 	defer c.Close()
-	s, err := c.NewSession(ctx)
-	if err != nil {
-		log.Fatal(err)
-	}
-	defer s.Close(ctx)
 
-	err = s.Election("example/scheduler").Lead(ctx, "10.0.0.7:80", func(ctx context.Context, t *conclave.Term) error {
+	err = c.Election("example/scheduler").Lead(ctx, "10.0.0.7:80", func(ctx context.Context, t *conclave.Term) error {
 		leader, err := c.Election("example/scheduler").Leader(ctx)
 		if err != nil {
 			return err

@@ -18,12 +18,7 @@ func ExampleHold_Guard() {
 		log.Fatal(err)
 	}
 	defer c.Close()
-	s, err := c.NewSession(ctx)
-	if err != nil {
-		log.Fatal(err)
-	}
-	defer s.Close(ctx)
-	hold, err := s.Mutex("example/ledger").Lock(ctx)
+	hold, err := c.Mutex("example/ledger").Lock(ctx)
 	if err != nil {
 		log.Fatal(err)
 	}

@@ -17,17 +17,12 @@ func ExampleShared() {
 		log.Fatal(err)
 	}
 	defer c.Close()
-	s, err := c.NewSession(ctx)
-	if err != nil {
-		log.Fatal(err)
-	}
-	defer s.Close(ctx)
 
-	report := s.Mutex("example/report", conclave.Shared())
+	report := c.Mutex("example/report", conclave.Shared())
 	err = report.Do(ctx, func(ctx context.Context, first *conclave.Hold) error {
 		return report.Do(ctx, func(ctx context.Context, second *conclave.Hold) error {
 			fmt.Println("readers have slots", first.Slot(), "and", second.Slot())
-			_, err := s.Mutex("example/report").TryLock(ctx)
+			_, err := c.Mutex("example/report").TryLock(ctx)
 			fmt.Println("a writer has to wait:", errors.Is(err, conclave.ErrHeld))
 			return nil
 		})
@@ -41,20 +36,15 @@ func ExampleShared() {
 }
 
 // Two accounts are locked together, whatever order other programs name them in.
-func ExampleSession_All() {
+func ExampleClient_Locks() {
 	ctx := context.Background()
 	c, err := conclave.Dial(ctx, endpoints)
 	if err != nil {
 		log.Fatal(err)
 	}
 	defer c.Close()
-	s, err := c.NewSession(ctx)
-	if err != nil {
-		log.Fatal(err)
-	}
-	defer s.Close(ctx)
 
-	both := s.All(s.Mutex("example/accounts/1"), s.Mutex("example/accounts/2"))
+	both := c.Locks(c.Mutex("example/accounts/1"), c.Mutex("example/accounts/2"))
 	err = both.Do(ctx, func(ctx context.Context, holds conclave.Holds) error {
 		write := c.Txn()
 		for _, guard := range holds.Guards() {

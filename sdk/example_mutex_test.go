@@ -9,7 +9,7 @@ import (
 )
 
 // Do holds a mutex while a function runs. The function's context is done before
-// another session can hold the mutex; the token lets a store refuse late writes.
+// another caller can hold the mutex; the token lets a store refuse late writes.
 func ExampleMutex_Do() {
 	ctx := context.Background()
 	c, err := conclave.Dial(ctx, endpoints)
@@ -17,15 +17,10 @@ func ExampleMutex_Do() {
 		log.Fatal(err)
 	}
 	defer c.Close()
-	s, err := c.NewSession(ctx, conclave.WithIdentity("worker-7"))
-	if err != nil {
-		log.Fatal(err)
-	}
-	defer s.Close(ctx)
 
 	var last conclave.Token
 	for range 2 {
-		err = s.Mutex("example/invoice/42").Do(ctx, func(ctx context.Context, h *conclave.Hold) error {
+		err = c.Mutex("example/invoice/42").Do(ctx, func(ctx context.Context, h *conclave.Hold) error {
 			fmt.Println("the token grows:", h.Token() > last)
 			last = h.Token()
 			return ctx.Err()

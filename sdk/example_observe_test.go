@@ -16,12 +16,7 @@ func ExampleElection_Observe() {
 		log.Fatal(err)
 	}
 	defer c.Close()
-	s, err := c.NewSession(ctx)
-	if err != nil {
-		log.Fatal(err)
-	}
-	defer s.Close(ctx)
-	term, err := s.Election("example/primary").Campaign(ctx, "db-1")
+	term, err := c.Election("example/primary").Campaign(ctx, "db-1")
 	if err != nil {
 		log.Fatal(err)
 	}

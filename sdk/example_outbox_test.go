@@ -17,33 +17,26 @@ func ExampleJob_OpAck() {
 		log.Fatal(err)
 	}
 	defer c.Close()
-	s, err := c.NewSession(ctx)
-	if err != nil {
-		log.Fatal(err)
-	}
-	defer s.Close(ctx)
 	if _, err := c.Queue("example/orders").Enqueue(ctx, []byte("order 7")); err != nil {
 		log.Fatal(err)
 	}
 
-	jobs, err := s.Worker("example/orders").Claim(ctx, 1)
+	ctx, stop := context.WithCancel(ctx)
+	defer stop()
+	go c.Queue("example/orders").Work(ctx, func(ctx context.Context, job *conclave.Job) error {
+		_, err := c.Txn().Then(
+			conclave.OpPut("example/orders/7", "paid"),
+			conclave.OpEnqueue("example/parcels", []byte("pack order 7")),
+			job.OpAck(),
+		).Commit(ctx)
+		return err
+	})
+	err = c.Queue("example/parcels").Work(ctx, func(_ context.Context, job *conclave.Job) error {
+		fmt.Printf("%s\n", job.Body)
+		stop() // a real worker goes on
+		return nil
+	})
 	if err != nil {
-		log.Fatal(err)
-	}
-	_, err = c.Txn().Then(
-		conclave.OpPut("example/orders/7", "paid"),
-		conclave.OpEnqueue("example/parcels", []byte("pack order 7")),
-		jobs[0].OpAck(),
-	).Commit(ctx)
-	if err != nil {
-		log.Fatal(err)
-	}
-	parcels, err := s.Worker("example/parcels").Claim(ctx, 1)
-	if err != nil {
-		log.Fatal(err)
-	}
-	fmt.Printf("%s\n", parcels[0].Body)
-	if err := parcels[0].Ack(ctx); err != nil {
 		log.Fatal(err)
 	}
 	// Output: pack order 7

@@ -25,12 +25,7 @@ func ExampleGroup_Do() {
 		workers sync.WaitGroup
 	)
 	work := func(identity string, run func(context.Context, conclave.Partitions) error) {
-		s, err := c.NewSession(ctx, conclave.WithIdentity(identity))
-		if err != nil {
-			log.Fatal(err)
-		}
-		defer s.Close(ctx)
-		if err := s.Partitions("example/crawl", 8).Do(ctx, run); err != nil {
+		if err := c.Partitions("example/crawl", 8, conclave.WithIdentity(identity)).Do(ctx, run); err != nil {
 			log.Fatal(err)
 		}
 	}

@@ -8,7 +8,7 @@ import (
 	conclave "github.com/conclavehq/conclave/sdk"
 )
 
-// An instance is registered for as long as its session lives; watchers get the
+// An instance is registered for as long as its process lives; watchers get the
 // updated list with each change.
 func ExampleClient_WatchInstances() {
 	ctx := context.Background()
@@ -17,12 +17,7 @@ func ExampleClient_WatchInstances() {
 		log.Fatal(err)
 	}
 	defer c.Close()
-	s, err := c.NewSession(ctx)
-	if err != nil {
-		log.Fatal(err)
-	}
-	defer s.Close(ctx)
-	api, err := s.Register(ctx, conclave.Instance{Service: "example/api", ID: "api-1", Address: "10.0.0.1:80"})
+	api, err := c.Register(ctx, "example/api", "10.0.0.1:80")
 	if err != nil {
 		log.Fatal(err)
 	}

@@ -17,21 +17,11 @@ func ExampleMutex_TryLock() {
 		log.Fatal(err)
 	}
 	defer c.Close()
-	ann, err := c.NewSession(ctx, conclave.WithIdentity("ann"), conclave.WithPurpose("migration"))
-	if err != nil {
-		log.Fatal(err)
-	}
-	defer ann.Close(ctx)
-	bob, err := c.NewSession(ctx, conclave.WithIdentity("bob"))
-	if err != nil {
-		log.Fatal(err)
-	}
-	defer bob.Close(ctx)
 
-	if _, err := ann.Mutex("example/schema").Lock(ctx); err != nil {
+	if _, err := c.Mutex("example/schema", conclave.WithIdentity("ann"), conclave.WithPurpose("migration")).Lock(ctx); err != nil {
 		log.Fatal(err)
 	}
-	_, err = bob.Mutex("example/schema").TryLock(ctx)
+	_, err = c.Mutex("example/schema").TryLock(ctx)
 	if held, ok := errors.AsType[*conclave.Error](err); ok && errors.Is(err, conclave.ErrHeld) {
 		fmt.Printf("%s holds it for its %s\n", held.Holder.Identity, held.Holder.Purpose)
 	}

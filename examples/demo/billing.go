@@ -9,7 +9,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/conclavehq/conclave/examples/internal/cluster"
 	conclave "github.com/conclavehq/conclave/sdk"
 )
 
@@ -33,26 +32,18 @@ func (b *billing) stop() {
 	b.processes.Wait()
 }
 
-// start repeats a step in a session until the demo ends. If the step loses what it holds, as after an
-// action in the console, it starts again after a pause.
-func (b *billing) start(identity string, step func(ctx context.Context, s *conclave.Session) error) {
+// start repeats a step until the demo ends, and passes it the option with its identity. If the step loses what
+// it holds, as after an action in the console, it starts again after a pause.
+func (b *billing) start(identity string, step func(ctx context.Context, as conclave.SessionOption) error) {
 	b.processes.Go(func() {
 		for b.ctx.Err() == nil {
-			s, err := b.client.NewSession(b.ctx, conclave.WithIdentity(identity))
-			if err != nil {
+			switch err := step(b.ctx, conclave.WithIdentity(identity)); {
+			case errors.Is(err, conclave.ErrPermissionDenied), errors.Is(err, conclave.ErrUnauthenticated), errors.Is(err, conclave.ErrNamespaceNotFound):
 				b.fail(fmt.Errorf("%s: %w", identity, err))
-				return
+			case err != nil && b.ctx.Err() == nil:
+				b.log.Printf("%s: %v; it starts again", identity, err)
+				_ = work(b.ctx, time.Second)
 			}
-			for s.Context().Err() == nil && b.ctx.Err() == nil {
-				switch err := step(b.ctx, s); {
-				case errors.Is(err, conclave.ErrPermissionDenied):
-					b.fail(fmt.Errorf("%s: %w", identity, err))
-				case err != nil && b.ctx.Err() == nil:
-					b.log.Printf("%s: %v; it starts again", identity, err)
-					_ = work(b.ctx, time.Second)
-				}
-			}
-			cluster.Close(b.ctx, s)
 		}
 	})
 }

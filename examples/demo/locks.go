@@ -14,8 +14,8 @@ import (
 func (b *billing) startLocks() {
 	hung := make(chan struct{})
 	refreshes := 0
-	b.start("rates-sync-1", func(ctx context.Context, s *conclave.Session) error {
-		err := s.Mutex("fx/rates", conclave.WithPurpose("Refresh exchange rates")).Do(ctx, func(ctx context.Context, _ *conclave.Hold) error {
+	b.start("rates-sync-1", func(ctx context.Context, as conclave.SessionOption) error {
+		err := b.client.Mutex("fx/rates", as, conclave.WithPurpose("Refresh exchange rates")).Do(ctx, func(ctx context.Context, _ *conclave.Hold) error {
 			if refreshes++; refreshes%200 != 4 {
 				return work(ctx, 100*time.Millisecond)
 			}
@@ -32,7 +32,7 @@ func (b *billing) startLocks() {
 	})
 	// Each process begins later than the one that it is to wait for.
 	chain := func(identity, purpose string, delay time.Duration, locks ...string) {
-		b.start(identity, func(ctx context.Context, s *conclave.Session) error {
+		b.start(identity, func(ctx context.Context, as conclave.SessionOption) error {
 			select {
 			case <-hung:
 			case <-ctx.Done():
@@ -41,7 +41,7 @@ func (b *billing) startLocks() {
 			if err := work(ctx, delay); err != nil {
 				return err
 			}
-			return holdAll(ctx, s, purpose, locks)
+			return b.holdAll(ctx, as, purpose, locks)
 		})
 	}
 	chain("invoicer-3", "Month-end close, EU", 50*time.Millisecond, "ledger/eu-west", "fx/rates")
@@ -51,28 +51,28 @@ func (b *billing) startLocks() {
 		chain(fmt.Sprint("approver-", i+1), "Approve the batch", 1500*time.Millisecond, "payouts/batch-91")
 	}
 	for i := range 6 {
-		b.start(fmt.Sprint("renderer-", i+1), func(ctx context.Context, s *conclave.Session) error {
-			return s.Semaphore("pdf/render", 4, conclave.WithPurpose("Render an invoice")).Do(ctx, func(ctx context.Context, _ *conclave.Hold) error {
+		b.start(fmt.Sprint("renderer-", i+1), func(ctx context.Context, as conclave.SessionOption) error {
+			return b.client.Semaphore("pdf/render", 4, as, conclave.WithPurpose("Render an invoice")).Do(ctx, func(ctx context.Context, _ *conclave.Hold) error {
 				return work(ctx, 3*time.Second)
 			})
 		})
 	}
 	for i := range 3 {
-		b.start(fmt.Sprint("api-", i+1), func(ctx context.Context, s *conclave.Session) error {
+		b.start(fmt.Sprint("api-", i+1), func(ctx context.Context, as conclave.SessionOption) error {
 			if err := b.client.Rate("bank-api").Wait(ctx); err != nil {
 				return err
 			}
-			return holdAll(ctx, s, "Update the customer", []string{fmt.Sprint("customer/", 88200+rand.N(20))})
+			return b.holdAll(ctx, as, "Update the customer", []string{fmt.Sprint("customer/", 88200+rand.N(20))})
 		})
 	}
 }
 
 // holdAll takes locks one after the other, and works while it holds them.
-func holdAll(ctx context.Context, s *conclave.Session, purpose string, locks []string) error {
+func (b *billing) holdAll(ctx context.Context, as conclave.SessionOption, purpose string, locks []string) error {
 	if len(locks) == 0 {
 		return work(ctx, 500*time.Millisecond)
 	}
-	return s.Mutex(locks[0], conclave.WithPurpose(purpose)).Do(ctx, func(ctx context.Context, _ *conclave.Hold) error {
-		return holdAll(ctx, s, purpose, locks[1:])
+	return b.client.Mutex(locks[0], as, conclave.WithPurpose(purpose)).Do(ctx, func(ctx context.Context, _ *conclave.Hold) error {
+		return b.holdAll(ctx, as, purpose, locks[1:])
 	})
 }

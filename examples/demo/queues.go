@@ -37,14 +37,14 @@ func (b *billing) startQueues() error {
 			return err
 		}
 	}
-	b.start("invoicer-1", func(ctx context.Context, _ *conclave.Session) error {
+	b.start("invoicer-1", func(ctx context.Context, _ conclave.SessionOption) error {
 		return errors.Join(b.sendInvoice(ctx, "invoice"), work(ctx, 250*time.Millisecond))
 	})
 	for i := range 3 {
-		b.start(fmt.Sprint("mailer-", i+1), func(ctx context.Context, s *conclave.Session) error {
-			return s.Worker("emails").Work(ctx, 2, func(ctx context.Context, job *conclave.Job) error {
+		b.start(fmt.Sprint("mailer-", i+1), func(ctx context.Context, as conclave.SessionOption) error {
+			return b.client.Queue("emails").Work(ctx, func(ctx context.Context, job *conclave.Job) error {
 				var mail email
-				switch err := json.Unmarshal(job.Body, &mail); {
+				switch err := job.JSON(&mail); {
 				case err != nil:
 					return conclave.Bury(err)
 				case mail.Template != "invoice":
@@ -53,11 +53,12 @@ func (b *billing) startQueues() error {
 					return errors.New("smtp: 421 too many connections")
 				}
 				return work(ctx, 800*time.Millisecond)
-			})
+			}, as, conclave.WithConcurrency(2))
 		})
 	}
-	b.start("notifier-1", func(ctx context.Context, s *conclave.Session) error {
-		return s.Worker("webhooks").Work(ctx, 2, func(ctx context.Context, _ *conclave.Job) error { return work(ctx, 300*time.Millisecond) })
+	b.start("notifier-1", func(ctx context.Context, as conclave.SessionOption) error {
+		return b.client.Queue("webhooks").Work(ctx, func(ctx context.Context, _ *conclave.Job) error { return work(ctx, 300*time.Millisecond) },
+			as, conclave.WithConcurrency(2))
 	})
 	return nil
 }

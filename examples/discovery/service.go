@@ -40,26 +40,22 @@ func serve(ctx context.Context, client *conclave.Client, name string, out *log.L
 	defer func() { _ = server.Close() }()
 
 	address := listener.Addr().String()
-	return client.WithSession(ctx, func(live context.Context, s *conclave.Session) error {
-		// The first successful check makes it serve.
-		entry, err := s.Register(live, conclave.Instance{Service: "greeter", ID: name, Address: address, Status: conclave.InstanceStarting})
-		if err != nil {
-			return err
-		}
-		entry.KeepChecked(time.Second, conclave.CheckHTTP("http://"+address))
-		<-live.Done()
-		if ctx.Err() == nil {
-			return context.Cause(live) // the session was lost: register again
-		}
-		// Clients first start nothing new, then the requests that they have begun end.
-		out.Printf("%s is draining", name)
-		last, cancel := context.WithTimeout(context.WithoutCancel(ctx), 5*time.Second)
-		defer cancel()
-		drainErr := entry.Drain(last)
-		<-time.After(grace)
-		// Requests in progress finish even if the drain has failed.
-		finishing, cancel := context.WithTimeout(context.WithoutCancel(ctx), 5*time.Second)
-		defer cancel()
-		return errors.Join(drainErr, server.Shutdown(finishing))
-	}, conclave.WithIdentity(name), conclave.WithReleaseOnDisconnect(cluster.DisconnectGrace))
+	// The first successful check makes it serve. After an outage, the client registers it again.
+	entry, err := client.Register(ctx, "greeter", address, conclave.WithInstanceID(name), conclave.WithCheck(time.Second, conclave.CheckHTTP("http://"+address)),
+		conclave.WithIdentity(name), conclave.WithReleaseOnDisconnect(cluster.DisconnectGrace))
+	if err != nil {
+		return err
+	}
+	<-ctx.Done()
+
+	// Clients first start nothing new, then the requests that they have begun end.
+	out.Printf("%s is draining", name)
+	last, cancel := context.WithTimeout(context.WithoutCancel(ctx), 5*time.Second)
+	defer cancel()
+	drainErr := entry.Drain(last)
+	<-time.After(grace)
+	// Requests in progress finish even if the drain has failed.
+	finishing, cancel := context.WithTimeout(context.WithoutCancel(ctx), 5*time.Second)
+	defer cancel()
+	return errors.Join(drainErr, server.Shutdown(finishing), entry.Deregister(finishing))
 }

@@ -14,8 +14,7 @@ import (
 // lock is the name of the mutex that protects the file.
 const lock = "filelock/counter"
 
-// worker increments the counter. Each has its own session, because sessions hold
-// mutexes.
+// worker increments the counter.
 type worker struct {
 	name   string
 	client *conclave.Client
@@ -25,23 +24,14 @@ type worker struct {
 	out    *log.Logger
 }
 
-func (w *worker) session(ctx context.Context) (*conclave.Session, error) {
-	return w.client.NewSession(ctx, conclave.WithTTL(w.ttl), conclave.WithIdentity(w.name), conclave.WithReleaseOnDisconnect(cluster.DisconnectGrace))
+func (w *worker) mutex() *conclave.Mutex {
+	return w.client.Mutex(lock, conclave.WithTTL(w.ttl), conclave.WithIdentity(w.name), conclave.WithReleaseOnDisconnect(cluster.DisconnectGrace))
 }
 
-// run increments the counter, and starts over if the worker loses its session or
-// the mutex.
+// run increments the counter, and continues if the worker loses the mutex.
 func (w *worker) run(ctx context.Context) error {
 	for w.left > 0 {
-		s, err := w.session(ctx)
-		if err != nil {
-			return err
-		}
-		for err == nil && w.left > 0 {
-			err = s.Mutex(lock).Do(ctx, w.increment)
-		}
-		cluster.Close(ctx, s)
-		if err != nil && !errors.Is(err, conclave.ErrLost) {
+		if err := w.mutex().Do(ctx, w.increment); err != nil && !errors.Is(err, conclave.ErrLost) {
 			return err
 		}
 	}
@@ -65,7 +55,8 @@ func (w *worker) increment(_ context.Context, h *conclave.Hold) error {
 // the counter, no longer renews its session, and still writes when it resumes. By
 // then the next in line have had their turns.
 func (w *worker) stall(ctx context.Context) error {
-	paused, err := w.session(ctx)
+	// Only an explicit session can be made to stop its renewals.
+	paused, err := w.client.NewSession(ctx, conclave.WithTTL(w.ttl), conclave.WithIdentity(w.name), conclave.WithReleaseOnDisconnect(cluster.DisconnectGrace))
 	if err != nil {
 		return err
 	}
@@ -80,12 +71,7 @@ func (w *worker) stall(ctx context.Context) error {
 	paused.Detach() // the lease stays, without renewals
 	w.out.Printf("%s stalls while it holds token %d", w.name, old.Token())
 
-	awake, err := w.session(ctx)
-	if err != nil {
-		return err
-	}
-	defer cluster.Close(ctx, awake)
-	return awake.Mutex(lock).Do(ctx, func(_ context.Context, h *conclave.Hold) error {
+	return w.mutex().Do(ctx, func(_ context.Context, h *conclave.Hold) error {
 		if _, err := w.file.open(h.Token()); err != nil {
 			return err
 		}

@@ -65,11 +65,3 @@ func ownNode(ctx context.Context) (urls []string, stop func(), err error) {
 		_ = os.RemoveAll(dir)
 	}, nil
 }
-
-// Close closes a session even if ctx is already done, e.g. after Ctrl-C, so that
-// its holds are free at once and not only after its TTL.
-func Close(ctx context.Context, s *conclave.Session) {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), s.TTL())
-	defer cancel()
-	_ = s.Close(ctx) // on failure the TTL frees its holds
-}
