@@ -57,19 +57,21 @@ func (g *Gate) holdsResults(of nodes, tenant *quota.Tenant, size int64) bool {
 	return of.levels[jobSpace] == full && g.fullAt.reached(g.opts.Disk().State, size) || tenant.HoldsResults(size)
 }
 
-// watermark is the size of this node's state when a disk became full.
+// watermark is the size of this node's state at the first result since a disk became full. Keys may have grown
+// in between, and a backlog cannot drain from above the mark.
 type watermark struct {
 	mu sync.Mutex
 	// added has the results that were admitted since the state was measured.
 	mark, measured, added int64
+	hasResults            bool
 }
 
 // reached adds bytes to a measurement of the state, and reports whether that is at the mark.
 func (w *watermark) reached(measured, bytes int64) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if w.mark == 0 {
-		w.mark = measured
+	if w.mark == 0 || bytes > 0 && !w.hasResults {
+		w.mark, w.hasResults = max(w.mark, measured), bytes > 0
 	}
 	if measured != w.measured {
 		w.measured, w.added = measured, 0

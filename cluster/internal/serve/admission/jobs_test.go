@@ -57,6 +57,15 @@ func TestResultsAtALimit(t *testing.T) {
 	}
 }
 
+// Guarantee Q23: what keys have added before the first result does not stop a backlog.
+func TestWatermarkIsSetByTheFirstResult(t *testing.T) {
+	var w watermark
+	w.reached(950, 0)
+	if !w.reached(1000, 1) || w.reached(990, 1) || !w.reached(1010, 1) || !w.reached(1005, 0) {
+		t.Errorf("the mark is %d, want 1000", w.mark)
+	}
+}
+
 // Guarantee Q23.
 func TestNothingIsClaimedAheadFromHighOn(t *testing.T) {
 	for reached, want := range map[levels]int{unlimited: 3, nearDisk: 1, memoryHigh: 1, diskLimit: 1} {

@@ -46,3 +46,21 @@ func TestSizeIsExceededAfterTheGrace(t *testing.T) {
 		}
 	}
 }
+
+// Guarantee Q23: keys that grow beside a backlog do not stop it, and results do not raise their own limit.
+func TestWatermark(t *testing.T) {
+	var w watermark
+	for i, step := range []struct {
+		settled      int64
+		keysRejected bool
+		size, result int64
+		want         bool
+	}{
+		{950, false, 950, 0, true}, {970, false, 970, 1, true}, {965, false, 965, 1, false}, {980, false, 975, 0, true},
+		{1010, true, 1005, 1, false}, {1030, true, 1020, 0, true},
+	} {
+		if w.settle(step.settled, step.keysRejected); w.reached(step.size, step.result) != step.want {
+			t.Errorf("step %d: reached is not %v", i, step.want)
+		}
+	}
+}

@@ -38,8 +38,7 @@ type size struct {
 	coordination atomic.Int64
 	// settled is the least size since the last reclaim, and so has no deleted records.
 	settled atomic.Int64
-	// fullAt is the first settled size at which the space for jobs was full, and 0 while it is not full.
-	fullAt atomic.Int64
+	fullAt  watermark
 	// wanted has the last rejected jobs, until they would fit.
 	wanted atomic.Pointer[rejection]
 
@@ -80,7 +79,7 @@ func (t *Tenant) measure(ctx context.Context, local *replica.Replica, reclaims *
 	t.size.carried = admitted - t.size.carried
 	t.size.coordination.Store(usage.GetCoordinationBytes())
 	if !t.exceeds(usage.GetBytes(), jobPercent[Full]) {
-		t.size.fullAt.Store(0)
+		t.size.fullAt.clear()
 	}
 	if near(usage.GetBytes(), limit) {
 		t.monitor.alarmed.LoadOrStore(t, nil)
@@ -99,7 +98,7 @@ func (t *Tenant) measure(ctx context.Context, local *replica.Replica, reclaims *
 			if t.size.reclaimIfDue(ctx, local, ns.GetId()) {
 				settled := usageOf(ctx, local, ns.GetId()).GetBytes()
 				if t.size.settled.Store(settled); t.exceeds(settled, jobPercent[Full]) {
-					t.size.fullAt.CompareAndSwap(0, settled)
+					t.size.fullAt.settle(settled, rejected)
 				}
 			}
 		})
