@@ -105,7 +105,7 @@ func (s *Server) stream(srv any, stream grpc.ServerStream, info *grpc.StreamServ
 	ctx, account := s.openAccount(s.identified(stream.Context()))
 	defer account.Close()
 	if ctx = budget.WithConn(ctx, connOf(ctx)); !strings.HasPrefix(info.FullMethod, "/"+nativePackage+".") { // the HTTP handler counts those
-		account.Transfer = s.config.Budget.Transfer(connOf(ctx).Cut)
+		account.Transfer = connOf(ctx).Transfer()
 		if err := s.countStream(ctx, info.FullMethod); err != nil {
 			return err
 		}

@@ -110,23 +110,21 @@ func (s *Server) encode(ctx context.Context, response any) (encodedMessage, erro
 	}
 	conn := connOf(ctx)
 	q := &queued{whole: whole, account: s.config.Budget.Account(conn, 0)}
-	q.account.Transfer = s.config.Budget.Transfer(conn.Cut)
+	q.account.Transfer = conn.Transfer()
 	q.account.Transfer.Begin()
 	q.account.Settle(whole.Len())
 	q.stop = conn.AfterClose(q.account.Close)
 	var pieces mem.BufferSlice
 	q.left.Store(1)
 	for _, buffer := range whole {
-		for piece := range slices.Chunk(buffer.ReadOnlyData(), budget.PieceBytes) {
-			if mem.IsBelowBufferPoolingThreshold(cap(piece)) { // its end would not be reported
-				pieces = append(pieces, mem.SliceBuffer(bytes.Clone(piece)))
-			} else {
-				q.left.Add(1)
-				pieces = append(pieces, mem.NewBuffer(&piece, q))
-			}
+		if piece := buffer.ReadOnlyData(); mem.IsBelowBufferPoolingThreshold(cap(piece)) { // its end would not be reported
+			pieces = append(pieces, mem.SliceBuffer(bytes.Clone(piece)))
+		} else {
+			q.left.Add(1)
+			pieces = append(pieces, mem.NewBuffer(&piece, q))
 		}
 	}
-	q.Put(new([]byte))
+	q.Put(nil)
 	return encodedMessage(pieces), nil
 }
 
@@ -140,8 +138,8 @@ type queued struct {
 }
 
 // Put is called when a piece has been written or dropped.
-func (q *queued) Put(piece *[]byte) {
-	if q.account.Transfer.Moved(len(*piece)); q.left.Add(-1) == 0 {
+func (q *queued) Put(*[]byte) {
+	if q.left.Add(-1) == 0 {
 		q.stop()
 		q.account.Close()
 		q.whole.Free()

@@ -14,6 +14,7 @@ import (
 	"golang.org/x/net/http2"
 	"golang.org/x/net/http2/hpack"
 
+	"github.com/conclavehq/conclave/internal/net/budget"
 	"github.com/conclavehq/conclave/rpc/internal/serving"
 )
 
@@ -156,7 +157,9 @@ func (c *routedConn) Write(p []byte) (int, error) {
 	})
 	c.greeted = true
 	defer c.goAwayLocked()
-	return c.Conn.Write(p)
+	n, err := c.Conn.Write(p)
+	budget.Under(c.Conn).Sent(n)
+	return n, err
 }
 
 // Close closes the connection unless it has moved.

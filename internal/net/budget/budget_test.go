@@ -132,9 +132,14 @@ func TestTransfer(t *testing.T) {
 		steady := n.Transfer(func() { t.Error("a steady client was disconnected") })
 		stalled.Begin()
 		steady.Begin()
+		busy := n.Accept(0, func() { t.Error("a connection that sends other messages was closed") })
+		queued := busy.Transfer()
+		defer queued.Close()
+		queued.Begin()
 		read := func(seconds int) {
 			for range 2 * seconds {
 				steady.Moved(PieceBytes)
+				busy.Sent(PieceBytes)
 				<-time.After(stallTime / 2)
 			}
 		}

@@ -36,6 +36,7 @@ type Conn struct {
 	admitted atomic.Bool
 	// protocol is the cost of what the connection carries, and extra is added to it.
 	protocol atomic.Int64
+	sent     atomic.Int64
 	extra    int
 	closed   context.Context
 	close    context.CancelFunc
@@ -148,6 +149,13 @@ func (c *Conn) Carries(cost int) {
 	defer c.node.conns.mu.Unlock()
 	if c.protocol.Store(int64(cost)); c.claim.budget != nil {
 		c.claim.resize(cost + c.extra)
+	}
+}
+
+// Sent records the progress of the connection's Transfers.
+func (c *Conn) Sent(bytes int) {
+	if c != nil {
+		c.sent.Add(int64(bytes))
 	}
 }
 

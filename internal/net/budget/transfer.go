@@ -16,6 +16,7 @@ const (
 // safe for concurrent use.
 type Transfer struct {
 	node          *Node
+	conn          *Conn // nil unless it is Conn.Transfer
 	active, moved atomic.Int64
 	armed         atomic.Bool
 
@@ -31,6 +32,15 @@ func (n *Node) Transfer(cut func()) *Transfer {
 		return nil
 	}
 	return &Transfer{node: n, cut: cut}
+}
+
+// Transfer returns a Transfer that closes the connection. All that it sends counts as progress, because its
+// messages share its bandwidth.
+func (c *Conn) Transfer() *Transfer {
+	if c == nil {
+		return nil
+	}
+	return &Transfer{node: c.node, conn: c, cut: c.cut}
 }
 
 // Begin marks a message as in progress until End.
@@ -73,11 +83,18 @@ func (t *Transfer) Close() {
 	}
 }
 
+func (t *Transfer) progress() int64 {
+	if t.conn != nil {
+		return t.moved.Load() + t.conn.sent.Load()
+	}
+	return t.moved.Load()
+}
+
 func (t *Transfer) armLocked() {
 	if t.cut == nil || t.armed.Swap(true) {
 		return
 	}
-	if t.seen = t.moved.Load(); t.timer == nil {
+	if t.seen = t.progress(); t.timer == nil {
 		t.timer = time.AfterFunc(stallTime, t.check)
 	} else {
 		t.timer.Reset(stallTime)
@@ -90,7 +107,7 @@ func (t *Transfer) check() {
 	if t.armed.Store(false); t.active.Load() == 0 || t.cut == nil {
 		return
 	}
-	if t.moved.Load()-t.seen < PieceBytes && t.node.Short() {
+	if t.progress()-t.seen < PieceBytes && t.node.Short() {
 		t.cut()
 	}
 	t.armLocked()
