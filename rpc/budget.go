@@ -52,11 +52,11 @@ func isHolderTxn(request proto.Message) bool {
 	return slices.ContainsFunc(txn.GetSuccess(), ends) || slices.ContainsFunc(txn.GetFailure(), ends)
 }
 
-// holderPaths may carry such calls or a presence stream. The probes are among them, because a supervisor
-// would otherwise end a full node, and its clients would fill the next.
+// holderPaths may carry such calls, a presence stream or the login that they need. The probes are among them,
+// because a supervisor would otherwise end a full node, and its clients would fill the next.
 var holderPaths = []string{
 	procedures.Txn.Path, conclavev1connect.PipelineServicePipelineProcedure, conclavev1connect.LeaseServiceWatchLeaseProcedure,
-	"/livez", "/readyz", "/metrics",
+	procedures.Login.Path, "/livez", "/readyz", "/health", "/metrics",
 }
 
 // mayHold reports whether the requests for a path pass a full budget until they are decoded.

@@ -150,7 +150,7 @@ func TestBudgetOfWaitsIsReturned(t *testing.T) {
 	wantIdle(t, shares)
 }
 
-// A connection for which there is no room serves renewals and releases, and sends everything else to another node.
+// A connection for which there is no room serves logins, renewals and releases, and sends everything else to another node.
 func TestProvisionalConnections(t *testing.T) {
 	first := newSite(t)
 	lease, shares := first.newLease(), budget.New(40<<20, 1)
@@ -158,6 +158,7 @@ func TestProvisionalConnections(t *testing.T) {
 	s := serveConfig(t, first.node, rpc.Config{Budget: shares})
 	s.conn.Store(shares.Accept(0, func() {}))
 
+	s.refused("AuthService/Login", `{"name":"u","password":"p"}`, "failed_precondition", "AUTH_DISABLED") // it has passed
 	s.refused("KVService/Put", `{"key":"k"}`, "unavailable", "OVERLOADED")
 	s.refused("KVService/Txn", `{}`, "unavailable", "OVERLOADED")
 	s.ok("LeaseService/RenewLease", fmt.Sprintf(`{"lease_id":"%d"}`, lease))

@@ -126,6 +126,14 @@ func (a *Account) Admit(size int, namespace func() string, holds bool) error {
 	})
 }
 
+// Visit lets the call pass on a provisional connection, which stays provisional.
+func (a *Account) Visit() {
+	_ = a.change(func() error {
+		a.conn = nil
+		return nil
+	})
+}
+
 // Carry counts a call that a pipeline has admitted, and that goes on by itself.
 func (a *Account) Carry(size int, namespace string) {
 	_ = a.change(func() error {

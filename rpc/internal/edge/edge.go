@@ -16,6 +16,7 @@ import (
 	"github.com/conclavehq/conclave/internal/api/condition"
 	"github.com/conclavehq/conclave/internal/net/budget"
 	"github.com/conclavehq/conclave/internal/net/wire"
+	"github.com/conclavehq/conclave/proto/gen/conclave/v1/conclavev1connect"
 	"github.com/conclavehq/conclave/rpc/apierror"
 	"github.com/conclavehq/conclave/rpc/internal/serving"
 )
@@ -62,6 +63,9 @@ func (e *Edge) WrapUnary(next connect.UnaryFunc) connect.UnaryFunc {
 			message = received.Request
 		}
 		account, holds := budget.AccountOf(ctx), e.holds != nil && e.holds(procedure, message)
+		if procedure == conclavev1connect.AuthServiceLoginProcedure { // renewals need a new token at times
+			account.Visit()
+		}
 		if err := account.Admit(proto.Size(message), func() string { return namespaceOf(message) }, holds); err != nil {
 			return nil, err
 		}
