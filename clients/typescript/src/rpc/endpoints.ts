@@ -25,6 +25,8 @@ export class Endpoint {
   /** The limits of calls over plain HTTP. Waits and streams do not count. */
   readonly quotas = { calls: new Quota(64), renewals: new Quota(64) };
   failedAt = -Infinity;
+  /** When it last served a call over plain HTTP. */
+  servedAt = -Infinity;
   /** When a request for a presence stream timed out, unless a later one had a response. */
   silentAt = -Infinity;
   #stay = new Scope();

@@ -19,6 +19,8 @@ import { type Reply, type UnaryOptions, unary } from "./unary.js";
 const resendMs = 4 * 60_000;
 /** A shorter attempt would only make the outcome unknown. */
 const minAttemptMs = 50;
+/** A node that has served another call this recently is not silent. */
+const servingMs = 1000;
 const warnIntervalMs = 5000;
 
 export interface CallOptions {
@@ -208,7 +210,9 @@ export class Rpc {
           continue;
         }
         if (wait && performance.now() - sent > 1000) attempts.backoff.reset();
-        if (failure.failOver) this.endpoints.failOver(node);
+        // In a burst over plain HTTP, an attempt can lose its time in a queue. A failover would reopen all connections.
+        const crowded = hasReason(failure.error, "UNAVAILABLE") && performance.now() - node.servedAt < servingMs;
+        if (failure.failOver && !(crowded && performance.now() - sent > servingMs)) this.endpoints.failOver(node);
         const delay = attempts.failed(failure, nodes);
         const left = deadline - performance.now();
         const persistent = attempts.backoff.failures >= nodes && performance.now() - began > 1000;

@@ -14,7 +14,7 @@ import { createError, messageOf } from "../errors.js";
 import { Scope, type Signal } from "../util/abort.js";
 import { trafficOf } from "./channel.js";
 import type { Endpoint } from "./endpoints.js";
-import { Failure, toFailure } from "./failure.js";
+import { toFailure } from "./failure.js";
 import { procedureOf } from "./frames.js";
 import { maxMessageBytes, NotUpgraded } from "./http.js";
 import { pipedCall } from "./piped.js";
@@ -111,8 +111,7 @@ async function post<I extends DescMessage, O extends DescMessage>(
       "content-type": contentTypeUnaryProto,
       "connect-protocol-version": "1",
     };
-    // A wait that the node ends keeps its connection.
-    const limitMs = cut ? nodeTimeoutMs : wait ? Math.ceil(leftMs * 0.95) : leftMs;
+    const limitMs = cut ? nodeTimeoutMs : leftMs;
     if (limitMs !== Infinity) sent["connect-timeout-ms"] = String(limitMs);
     const path = `/${method.parent.typeName}/${method.name}`;
     const { status, headers, body } = await node.connections.post(traffic, path, sent, request, call, connected);
@@ -121,15 +120,14 @@ async function post<I extends DescMessage, O extends DescMessage>(
     }
     const type = headers["content-type"];
     if (type !== contentTypeUnaryProto) throw new ConnectError(`unsupported content type ${type}`);
+    node.servedAt = performance.now();
     const leaderUrls = headers["conclave-leader"]?.toString().split(",") ?? [];
     return { message: fromBinary(method.output, body), leaderUrls, headers };
   } catch (error) {
     const failure = toFailure(error, node.url);
-    const tookMs = performance.now() - began;
-    // A node that ends the attempt in time is not at fault, and neither is one that the queue has left too little time.
-    if (cut && failure.retryable && !call.aborted && tookMs > nodeTimeoutMs * 0.9) wait.abort();
-    const shortened = !cut && began - queued > 100 && tookMs > leftMs * 0.9;
-    throw shortened ? new Failure(failure.error, { ...failure, failOver: false }) : failure;
+    // A node that ends the attempt in time is not at fault.
+    if (cut && failure.retryable && !call.aborted && performance.now() - began > nodeTimeoutMs * 0.9) wait.abort();
+    throw failure;
   } finally {
     connected();
     end();
