@@ -165,6 +165,7 @@ func (c *Client) openShared(ctx context.Context, settings sessionSettings, opts 
 		s.sharing = &sharing{settings: settings, uses: 1, idle: time.AfterFunc(idleSession, s.closeIfIdle)}
 		s.sharing.idle.Stop()
 		own.shared[settings] = s
+		context.AfterFunc(s.lease.Ctx, s.forgetIfLost)
 	}
 	return s, err
 }
@@ -202,6 +203,16 @@ func (s *Session) closeIfIdle() {
 	own.mu.Unlock()
 	if idle {
 		s.closeOwn()
+	}
+}
+
+// forgetIfLost drops a shared session that has ended, because the application may never release its lost holds.
+func (s *Session) forgetIfLost() {
+	own := &s.client.own
+	own.mu.Lock()
+	defer own.mu.Unlock()
+	if s.retireLocked(); errors.Is(s.lease.Err(), ErrSessionLost) {
+		delete(own.all, s)
 	}
 }
 

@@ -5,11 +5,13 @@ import (
 	"errors"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"connectrpc.com/connect"
 	"github.com/google/go-cmp/cmp"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/conclavehq/conclave/internal/dev/testtier"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
 	"github.com/conclavehq/conclave/sdk/internal/fault"
 )
@@ -131,4 +133,27 @@ func watchTold(id uint64, m *conclavev1.WatchResponse, end error) *conclavev1.Wa
 		news.Response, _ = proto.Marshal(m)
 	}
 	return &conclavev1.WatchManyResponse{News: []*conclavev1.WatchNews{news}}
+}
+
+// Over HTTP/1.1, no ping finds the silence.
+func TestSilentWatchIsOpenedAgain(t *testing.T) {
+	testtier.Slow(t)
+	over := make(chan struct{})
+	defer close(over)
+	var streams atomic.Int64
+	node := &fakeNode{watch: func(_ *conclavev1.WatchRequest, stream *connect.ServerStream[conclavev1.WatchResponse]) error {
+		err := stream.Send(&conclavev1.WatchResponse{Revision: streams.Add(1)})
+		<-over
+		return err
+	}}
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	for event, err := range dial(t, []string{node.serve(t)}, WithoutPipeline()).Watch(ctx, "k", FromRevision(1), WithProgress(time.Second)) {
+		if err != nil {
+			t.Fatal(err)
+		}
+		if event.Revision == 2 {
+			return
+		}
+	}
 }

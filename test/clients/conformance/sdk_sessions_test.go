@@ -171,6 +171,51 @@ var sdkSessionCases = map[string]func(*rig){
 		r.require(served.Load() == 20, "10 locks and releases took %d requests", served.Load())
 	},
 
+	// Promise R12
+	"CanceledUpgradeLeavesTheShare": func(r *rig) {
+		hold, err := r.streamless(profile.Lock).Mutex("m", conclave.Upgradable()).Lock(r.brief())
+		r.must(err)
+		share := hold.Ref()
+		arrived, _ := r.delay("ChangeLock")
+		ctx, cancel := context.WithCancel(r.ctx)
+		defer cancel()
+		upgraded := inBackground(func() error { return hold.Upgrade(ctx) })
+		r.await("the upgrade", arrived)
+		cancel()
+		r.require(errors.Is(r.result("Upgrade", upgraded), context.Canceled) && hold.Held() && hold.Ref() == share, "the hold is %+v", hold.Ref())
+		reader, err := r.rival().Mutex("m", conclave.Shared()).Lock(r.brief())
+		r.must(err)
+		r.must(errors.Join(errorOf(r.root.Put(r.brief(), "k", "v", hold.Guard())), hold.Unlock(r.brief()), reader.Unlock(r.brief())))
+		r.take("m")
+	},
+
+	// The release arrives while the hold is upgraded, and so misses the share.
+	"ReleaseBeforeTheCancellationOfAnUpgrade": func(r *rig) {
+		hold, err := r.sessionOf(r.streamless(profile.Lock), time.Hour).Mutex("m", conclave.Upgradable()).Lock(r.brief())
+		r.must(err)
+		arrived, _ := r.delay("ChangeLock")
+		endOutage, upgraded := r.outage("CancelRequest"), inBackground(func() error { return hold.Upgrade(hold.Context()) })
+		r.await("the upgrade", arrived)
+		_ = hold.Unlock(r.brief()) // it may report a loss
+		r.require(r.result("Upgrade", upgraded) != nil, "the upgrade of a released hold has succeeded")
+		endOutage()
+		r.take("m")
+	},
+
+	// No renewal notices the silence, and the proxy responds to pings.
+	"SilentConnectionOfACall": func(r *rig) {
+		c := r.dialAs(r.userFor(profile.WriteKeys), r.URLs[:1])
+		var silenced atomic.Pointer[proxy.Call]
+		r.Handle("Put", func(c *proxy.Call) {
+			if silenced.CompareAndSwap(nil, c); c.Connection() == silenced.Load().Connection() {
+				c.Hang()
+			}
+			c.Pass()
+		})
+		r.must(errorOf(c.Put(r.brief(), "k", "v")))
+		r.require(r.Calls("Put")[1].Connection() != silenced.Load().Connection(), "the retry used the silent connection")
+	},
+
 	// Promise Q6
 	"CloseReturnsTheJobOfATryClaim": func(r *rig) {
 		s := r.sessionOf(r.streamless(profile.Work), time.Hour)
