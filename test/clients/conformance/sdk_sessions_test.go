@@ -171,6 +171,15 @@ var sdkSessionCases = map[string]func(*rig){
 		r.require(served.Load() == 20, "10 locks and releases took %d requests", served.Load())
 	},
 
+	// A revocation would start no lock-delay. The drivers have no explicit session in the case of this name.
+	"LostSessionIsNotRevoked": func(r *rig) {
+		s := r.sessionOf(r.streamless(profile.Lock), ttl)
+		r.Handle("RenewLease", unacknowledged)
+		r.await("the loss", s.Context().Done())
+		r.must(s.Close(r.brief()))
+		r.require(len(r.Calls("RevokeLease")) == 0, "the client revoked a lost session")
+	},
+
 	// Promise R12
 	"CanceledUpgradeLeavesTheShare": func(r *rig) {
 		hold, err := r.streamless(profile.Lock).Mutex("m", conclave.Upgradable()).Lock(r.brief())
