@@ -14,7 +14,6 @@ import (
 	"golang.org/x/net/http2"
 	"golang.org/x/net/http2/hpack"
 
-	"github.com/conclavehq/conclave/internal/net/budget"
 	"github.com/conclavehq/conclave/rpc/internal/serving"
 )
 
@@ -157,9 +156,7 @@ func (c *routedConn) Write(p []byte) (int, error) {
 	})
 	c.greeted = true
 	defer c.goAwayLocked()
-	n, err := c.Conn.Write(p)
-	budget.Under(c.Conn).Sent(n)
-	return n, err
+	return c.Conn.Write(p)
 }
 
 // Close closes the connection unless it has moved.

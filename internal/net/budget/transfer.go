@@ -16,7 +16,7 @@ const (
 // safe for concurrent use.
 type Transfer struct {
 	node          *Node
-	conn          *Conn // nil unless it is Conn.Transfer
+	conn          *Conn // nil unless its messages share the bandwidth of a connection
 	active, moved atomic.Int64
 	armed         atomic.Bool
 
@@ -41,6 +41,14 @@ func (c *Conn) Transfer() *Transfer {
 		return nil
 	}
 	return &Transfer{node: c.node, conn: c, cut: c.cut}
+}
+
+// Sharing makes all that a connection sends count as progress, and returns t. Both may be nil.
+func (t *Transfer) Sharing(c *Conn) *Transfer {
+	if t != nil {
+		t.conn = c
+	}
+	return t
 }
 
 // Begin marks a message as in progress until End.

@@ -77,6 +77,13 @@ func (g *countedConn) NetConn() net.Conn { return g.Tracked }
 // Budget returns the connection's share of the budget.
 func (g *countedConn) Budget() *budget.Conn { return g.share }
 
+// Write counts as progress of all messages on the connection.
+func (g *countedConn) Write(p []byte) (int, error) {
+	n, err := g.Tracked.Write(p)
+	g.share.Sent(n)
+	return n, err
+}
+
 // Close closes the connection, and stops counting it.
 func (g *countedConn) Close() error {
 	g.share.Close()

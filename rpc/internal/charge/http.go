@@ -22,7 +22,9 @@ func Handler(node *budget.Node, mayHold func(path string) bool, next http.Handle
 		}
 		account := node.Account(conn, budget.RequestBytes)
 		defer account.Close()
-		account.Transfer = node.Transfer(cutter(w, conn))
+		if account.Transfer = node.Transfer(cutter(w, conn)); r.ProtoMajor > 1 {
+			account.Transfer.Sharing(conn)
+		}
 		err := account.Arrive(mayHold(r.URL.Path))
 		if r = r.WithContext(budget.WithAccount(r.Context(), account)); err == nil {
 			err = meterBody(r, account)
