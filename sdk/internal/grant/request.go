@@ -104,6 +104,9 @@ func (w Request[Req, Res]) Do(ctx context.Context) (none Res, _ error) {
 		undo, err = false, w.Session.client.Errors.WithUnknownOutcome(err)
 	}
 	if ended := s.Err(); ended != nil {
+		if undo {
+			w.cancelInClosed(ended)
+		}
 		undo, err = false, ended // the service releases any grant with the session
 	}
 	w.finish(id, undo)
@@ -182,9 +185,7 @@ func (w Request[Req, Res]) undo() {
 // cancel cancels the request, whose ID is still open. If that is rejected, it ends the session.
 func (w Request[Req, Res]) cancel() {
 	s := w.Session
-	// Repeating it is harmless, as for a read.
-	_, err := call.Retry(s.Ctx, &call.Attempts{Client: s.client, Effect: call.Reads, Optional: true}, procedures.CancelRequest,
-		&conclavev1.CancelRequestRequest{Namespace: s.client.NamespaceAddress(), Request: *w.IDField})
+	err := w.sendCancel(s.Ctx)
 	if err == nil || s.Err() != nil {
 		return
 	}
@@ -201,4 +202,24 @@ func (w Request[Req, Res]) cancel() {
 		err = fmt.Errorf("%w; %s", err, needsUpgrade)
 	}
 	s.giveUp(fmt.Sprintf("a request for %q could not be canceled: %v", w.Name, err))
+}
+
+// cancelInClosed cancels the request if its session is closed, but a block delays the revocation. Until
+// then, it could still be granted. Package worker returns the claims of such a session.
+func (w Request[Req, Res]) cancelInClosed(ended error) {
+	s := w.Session
+	if w.Expires || w.GiveBack != nil || !fault.Is(ended, fault.SessionClosed, fault.Closed) || len(s.Blocks.Busy()) == 0 {
+		return
+	}
+	ctx, cancel := context.WithTimeout(s.client.Ctx, UndoTimeout)
+	defer cancel()
+	_ = w.sendCancel(ctx) // the lease is no longer renewed, so it ends in any case
+}
+
+// sendCancel calls CancelRequest. Repeating that is harmless, as for a read.
+func (w Request[Req, Res]) sendCancel(ctx context.Context) error {
+	c := w.Session.client
+	_, err := call.Retry(ctx, &call.Attempts{Client: c, Effect: call.Reads, Optional: true}, procedures.CancelRequest,
+		&conclavev1.CancelRequestRequest{Namespace: c.NamespaceAddress(), Request: *w.IDField})
+	return err
 }

@@ -133,6 +133,28 @@ var sdkSessionCases = map[string]func(*rig){
 		}
 	},
 
+	// A block delays the revocation, so the wait could still be granted.
+	"CloseUnderABlockCancelsTheWaits": func(r *rig) {
+		c, long := r.direct(profile.ClientPort, profile.Lock), conclave.WithTTL(time.Hour)
+		running, finish := make(chan struct{}), make(chan struct{})
+		defer close(finish)
+		inBackground(func() error {
+			return c.Mutex("busy", long).Do(r.ctx, func(context.Context, *conclave.Hold) error {
+				close(running)
+				<-finish
+				return nil
+			})
+		})
+		r.await("the block", running)
+		r.take("m")
+		locked := inBackground(func() error { return errorOf(c.Mutex("m", long).Lock(r.ctx)) })
+		r.waiters("m", 1)
+		r.must(c.Close())
+		r.require(errors.Is(r.result("Lock", locked), conclave.ErrClosed), "Lock did not fail with the close")
+		r.require(r.mutex("m").Waiting == 0, "the closed client still waits")
+		r.stillTaken(r.rival().Mutex("busy"))
+	},
+
 	"OwnUpgradeIsNoLoss": ownRequest(profile.Lock, "ChangeLock", func(r *rig, s *conclave.Session) error {
 		return s.Mutex("m", conclave.Upgradable()).Do(r.ctx, func(ctx context.Context, h *conclave.Hold) error { return h.Upgrade(ctx) })
 	}),
