@@ -54,24 +54,24 @@ func (t *trimmer) slowDown(tenant *quota.Tenant, space quota.Level) {
 // holdsResults reports whether a result of a size must be the last one. A backlog whose acks free more than they
 // store still drains at a limit, because the sizes then fall below those at which the space became full.
 func (g *Gate) holdsResults(of nodes, tenant *quota.Tenant, size int64) bool {
-	return of.levels[jobSpace] == full && g.fullAt.reached(g.opts.Disk().State, size) || tenant.HoldsResults(size)
+	return of.levels[jobSpace] == full && g.fullAt.reached(g.opts.Disk().State, size, of.levels[keySpace] == full) || tenant.HoldsResults(size)
 }
 
-// watermark is the size of this node's state at the first result since a disk became full. Keys may have grown
-// in between, and a backlog cannot drain from above the mark.
+// watermark is the size of this node's state when a disk became full. Keys still grow then, and a backlog cannot drain
+// from above the mark. So it rises at the first result, and once more when keys are rejected.
 type watermark struct {
 	mu sync.Mutex
 	// added has the results that were admitted since the state was measured.
-	mark, measured, added int64
-	hasResults            bool
+	mark, measured, added    int64
+	hasResults, keysRejected bool
 }
 
 // reached adds bytes to a measurement of the state, and reports whether that is at the mark.
-func (w *watermark) reached(measured, bytes int64) bool {
+func (w *watermark) reached(measured, bytes int64, keysRejected bool) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if w.mark == 0 || bytes > 0 && !w.hasResults {
-		w.mark, w.hasResults = max(w.mark, measured), bytes > 0
+	if w.mark == 0 || bytes > 0 && !w.hasResults || keysRejected && !w.keysRejected {
+		w.mark, w.hasResults, w.keysRejected = max(w.mark, measured), w.hasResults || bytes > 0, w.keysRejected || keysRejected
 	}
 	if measured != w.measured {
 		w.measured, w.added = measured, 0
@@ -83,7 +83,7 @@ func (w *watermark) reached(measured, bytes int64) bool {
 func (w *watermark) clear() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.mark = 0
+	w.mark, w.hasResults, w.keysRejected = 0, false, false
 }
 
 // ResultsAtLimit reports whether the queues of a namespace that wait for space must continue to wait.

@@ -45,7 +45,7 @@ func TestResultsAtALimit(t *testing.T) {
 		body, granted int
 	}{{nearDisk, 1e6, 0, 1}, {diskLimit, 1e6, 0, 0}, {diskLimit, 1e6 - 1000, 0, 0}, {diskLimit, 1e6 - 3000, 0, 1}, {memoryFull, 1e6, 5000, 1}} {
 		s := newApplying(t)
-		s.fullAt.reached(1e6, 0)
+		s.fullAt.reached(1e6, 0, false)
 		s.disk.State = c.state
 		s.must(unlimited, `enqueue{queue:"x" body:"`+strings.Repeat("b", 5000)+`"}; claim_jobs{queue:"x" lease_id:1}; `+withJob)
 		s.must(c.reached, `txn{success{ack_job{queue:"x" job_id:1 receipt:3 result:"`+strings.Repeat("r", 2000)+`"}}}`)
@@ -57,12 +57,15 @@ func TestResultsAtALimit(t *testing.T) {
 	}
 }
 
-// Guarantee Q23: what keys have added before the first result does not stop a backlog.
-func TestWatermarkIsSetByTheFirstResult(t *testing.T) {
+// Guarantee Q23: what keys add before the first result, or until they are rejected, does not stop a backlog.
+func TestWatermarkRisesWithKeys(t *testing.T) {
 	var w watermark
-	w.reached(950, 0)
-	if !w.reached(1000, 1) || w.reached(990, 1) || !w.reached(1010, 1) || !w.reached(1005, 0) {
+	w.reached(950, 0, false)
+	if !w.reached(1000, 1, false) || w.reached(990, 1, false) || !w.reached(1010, 1, false) || !w.reached(1005, 0, false) {
 		t.Errorf("the mark is %d, want 1000", w.mark)
+	}
+	if !w.reached(1100, 0, true) || w.reached(1090, 1, true) || !w.reached(1200, 1, true) || !w.reached(1150, 0, true) {
+		t.Errorf("the mark is %d, want 1100", w.mark)
 	}
 }
 

@@ -1,6 +1,7 @@
 package quota
 
 import (
+	"cmp"
 	"fmt"
 	"sync"
 	"time"
@@ -94,39 +95,35 @@ func (t *Tenant) rejectsJobs() bool {
 	return t.exceeds(t.size.settled.Load()+t.wantedBytes(), jobPercent[High])
 }
 
-// HoldsResults reports whether a result of a size must be the last one: the space for jobs is full, and the
-// namespace is not below its watermark. The tenant may be nil.
+// HoldsResults reports whether a result of a size must be the last one: the space for jobs is full, and jobs and
+// results take as much as when it became so. The tenant may be nil.
 func (t *Tenant) HoldsResults(bytes int64) bool {
-	return t.JobSpace(bytes) == Full && t.size.fullAt.reached(t.size.estimate(), bytes)
+	return t.JobSpace(bytes) == Full && t.size.fullAt.reached(t.size.estimate()+bytes)
 }
 
-// watermark is the size that results may fill while the space for jobs is full. Keys still grow then, and a backlog
-// cannot drain from above the mark. So it rises until the first result, and once more when keys are rejected.
+// watermark is the size that jobs and results had when the space for jobs became full. It leaves out all other
+// records, because keys still grow then, and must not stop a backlog.
 type watermark struct {
-	mu                       sync.Mutex
-	size                     int64
-	hasResults, keysRejected bool
+	mu           sync.Mutex
+	jobs, others int64
 }
 
-// settle records a size that has no deleted records.
-func (w *watermark) settle(size int64, keysRejected bool) {
+// settle records a measurement that has no deleted records.
+func (w *watermark) settle(total, jobs int64) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if w.size == 0 || !w.hasResults || keysRejected && !w.keysRejected {
-		w.size, w.keysRejected = max(w.size, size), keysRejected
-	}
+	w.jobs, w.others = cmp.Or(w.jobs, jobs), total-jobs
 }
 
-// reached reports whether a size is at the mark, with the bytes of a result if there is one.
-func (w *watermark) reached(size, result int64) bool {
+// reached reports whether the namespace's size is at the mark. That is so until the first measurement.
+func (w *watermark) reached(total int64) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.hasResults = w.hasResults || result > 0
-	return size+result >= w.size
+	return total-w.others >= w.jobs
 }
 
 func (w *watermark) clear() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.size, w.hasResults, w.keysRejected = 0, false, false
+	w.jobs, w.others = 0, 0
 }

@@ -51,15 +51,10 @@ func TestSizeIsExceededAfterTheGrace(t *testing.T) {
 func TestWatermark(t *testing.T) {
 	var w watermark
 	for i, step := range []struct {
-		settled      int64
-		keysRejected bool
-		size, result int64
-		want         bool
-	}{
-		{950, false, 950, 0, true}, {970, false, 970, 1, true}, {965, false, 965, 1, false}, {980, false, 975, 0, true},
-		{1010, true, 1005, 1, false}, {1030, true, 1020, 0, true},
-	} {
-		if w.settle(step.settled, step.keysRejected); w.reached(step.size, step.result) != step.want {
+		keys, jobs int64
+		want       bool
+	}{{50, 900, true}, {70, 895, false}, {110, 890, false}, {110, 920, true}, {10, 920, true}, {60, 899, false}} {
+		if w.settle(step.keys+step.jobs, step.jobs); w.reached(step.keys+step.jobs) != step.want {
 			t.Errorf("step %d: reached is not %v", i, step.want)
 		}
 	}

@@ -96,9 +96,9 @@ func (t *Tenant) measure(ctx context.Context, local *replica.Replica, reclaims *
 		reclaims.Go(func() {
 			defer t.size.reclaiming.Unlock()
 			if t.size.reclaimIfDue(ctx, local, ns.GetId()) {
-				settled := usageOf(ctx, local, ns.GetId()).GetBytes()
-				if t.size.settled.Store(settled); t.exceeds(settled, jobPercent[Full]) {
-					t.size.fullAt.settle(settled, rejected)
+				settled := usageOf(ctx, local, ns.GetId())
+				if t.size.settled.Store(settled.GetBytes()); t.exceeds(settled.GetBytes(), jobPercent[Full]) {
+					t.size.fullAt.settle(settled.GetBytes(), settled.GetJobBytes())
 				}
 			}
 		})
