@@ -159,6 +159,8 @@ type Config struct {
 	KeepHistory bool
 	// OpenPorts is reported to the other members; it may be nil.
 	OpenPorts *peerv1.OpenPorts
+	// RejectsClients is reported too, unless it is nil. It tells whether the node has recently had no room for a client.
+	RejectsClients func() bool
 	// CheckAuthenticated, unless it is nil, can reject the start if this node's data has authentication
 	// enabled. It is called before the peer port serves any data.
 	CheckAuthenticated func() error

@@ -86,6 +86,7 @@ func (c *Cluster) report() *peerv1.StatusResponse {
 		NearNoSpace: disk.Near, ResultsAtLimit: disk.ResultsAtLimit, ReserveUsed: disk.ReserveUsed, Fitness: c.fitness.Report(),
 		Damage: c.repairer.Report(), RecentRebuilds: uint32(c.repairer.Stats().RecentRebuilds),
 		LastBackupMs: new(c.backups.Confirmed().Cluster.Load() * 1000), OpenPorts: c.cfg.OpenPorts,
+		RejectsClients: c.cfg.RejectsClients != nil && c.cfg.RejectsClients(),
 	}
 	status.DiskReserves = c.disk.Reserves()
 	status.Conflicts, status.Successor = make(map[string]string), c.registrar.Successor()

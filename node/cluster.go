@@ -59,6 +59,7 @@ func clusterConfig(opts Options, peers []socket, n *Node) (cluster.Config, error
 		ScrubInterval:      settings.ScrubInterval(),
 		KeepHistory:        settings.Retention() == config.Retention{},
 		OpenPorts:          n.open.OpenPorts,
+		RejectsClients:     n.clients.Rejecting,
 		CheckAuthenticated: func() error { return n.open.check(true) },
 		Fatal:              n.fail,
 		Log:                opts.Log,

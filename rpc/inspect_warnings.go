@@ -161,6 +161,9 @@ func (w *warnings) addMember(m cluster.Member, memoryAdvice string) {
 	case status.GetFreeBytes() > 0 && status.GetFreeBytes() < status.GetMinFreeBytes()*3/2:
 		w.add("members with little free disk space: {}; free some space before they step aside", name)
 	}
+	if status.GetRejectsClients() {
+		w.add("members that have rejected clients in the last minute: {}; reduce their connections, watches and waits, or raise --memory-limit and the limit of open files", name)
+	}
 	if status.GetRejectsLarge() {
 		w.add("members that have rejected a delete or a result for lack of disk space: {}; free some space, or delete in batches", name)
 	}

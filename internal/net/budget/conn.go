@@ -137,6 +137,7 @@ func (c *Conn) Reject() error {
 	if !c.renewed {
 		c.protected = time.Time{}
 	}
+	c.node.Open.rejected.Store(time.Now().UnixNano())
 	return ErrCrowded
 }
 

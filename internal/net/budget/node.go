@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"time"
 )
 
 var (
@@ -61,6 +62,11 @@ func (n *Node) Call(fixed, size int) int { return min(fixed+2*size, n.Calls.Size
 // Short reports whether clients wait for room, or were rejected a moment ago.
 func (n *Node) Short() bool {
 	return n.contended() || n.light.used.Load() > n.light.most || n.Calls.rejecting()
+}
+
+// Rejecting reports whether a connection, a stream, a wait or a call has found no room within the last minute.
+func (n *Node) Rejecting() bool {
+	return time.Since(time.Unix(0, max(n.Open.rejected.Load(), n.Calls.rejected.Load()))) < time.Minute
 }
 
 func (n *Node) contended() bool {

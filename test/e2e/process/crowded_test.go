@@ -25,4 +25,7 @@ func TestCrowdedNode(t *testing.T) {
 	for _, conn := range silent {
 		_ = conn.Close()
 	}
+	if e := run(t, "status", "--endpoints", n.ClientURL); !strings.Contains(e.stdout, "members that have rejected clients") {
+		t.Errorf("status has no finding: %q, %q", e.stdout, e.stderr)
+	}
 }

@@ -1218,9 +1218,11 @@ type StatusResponse struct {
 	// The node is at least halfway from near_no_space to no_space.
 	ResultsAtLimit bool `protobuf:"varint,59,opt,name=results_at_limit,json=resultsAtLimit,proto3" json:"results_at_limit,omitempty"`
 	// As a leader, the node has recently rejected a delete or a result that a disk could not hold.
-	RejectsLarge  bool `protobuf:"varint,63,opt,name=rejects_large,json=rejectsLarge,proto3" json:"rejects_large,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	RejectsLarge bool `protobuf:"varint,63,opt,name=rejects_large,json=rejectsLarge,proto3" json:"rejects_large,omitempty"`
+	// Within the last minute, the node has had no room for a connection, a stream, a wait or a call.
+	RejectsClients bool `protobuf:"varint,64,opt,name=rejects_clients,json=rejectsClients,proto3" json:"rejects_clients,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *StatusResponse) Reset() {
@@ -1487,6 +1489,13 @@ func (x *StatusResponse) GetResultsAtLimit() bool {
 func (x *StatusResponse) GetRejectsLarge() bool {
 	if x != nil {
 		return x.RejectsLarge
+	}
+	return false
+}
+
+func (x *StatusResponse) GetRejectsClients() bool {
+	if x != nil {
+		return x.RejectsClients
 	}
 	return false
 }
@@ -2496,7 +2505,7 @@ const file_conclave_peer_v1_peer_proto_rawDesc = "" +
 	"\x11snapshot_shard_id\x18\x01 \x01(\x04R\x0fsnapshotShardId\x12\x18\n" +
 	"\areclaim\x18\n" +
 	" \x01(\bR\areclaim\x12!\n" +
-	"\frecheck_node\x18\v \x01(\tR\vrecheckNode\"\xd8\r\n" +
+	"\frecheck_node\x18\v \x01(\tR\vrecheckNode\"\x81\x0e\n" +
 	"\x0eStatusResponse\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x125\n" +
 	"\x06shards\x18\x02 \x03(\v2\x1d.conclave.peer.v1.ShardStatusR\x06shards\x12\x18\n" +
@@ -2537,7 +2546,8 @@ const file_conclave_peer_v1_peer_proto_rawDesc = "" +
 	"\n" +
 	"open_ports\x18< \x01(\v2\x1b.conclave.peer.v1.OpenPortsR\topenPorts\x12(\n" +
 	"\x10results_at_limit\x18; \x01(\bR\x0eresultsAtLimit\x12#\n" +
-	"\rrejects_large\x18? \x01(\bR\frejectsLarge\x1a?\n" +
+	"\rrejects_large\x18? \x01(\bR\frejectsLarge\x12'\n" +
+	"\x0frejects_clients\x18@ \x01(\bR\x0erejectsClients\x1a?\n" +
 	"\x11DiskReservesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\x1a<\n" +
