@@ -21,7 +21,7 @@ var Unwell = []Drill{
 	{Name: "aside-of-five", Proves: []string{"N1"}, nodes: 5, run: asideOfFive},
 	{Name: "full-node-returns", Proves: []string{"N1"}, nodes: 3, run: returnOfFullNode},
 	{Name: "full-node-and-placement", Proves: []string{"N1", "S5"}, nodes: 5, run: fullNodeInPlacedShards},
-	{Name: "crowded-queues", Proves: []string{"N1", "Q5", "Q23", "Q24"}, nodes: 3, run: crowdedQueues},
+	{Name: "crowded-queues", Proves: []string{"N1", "Q5", "S6", "S8", "Q23", "Q24"}, nodes: 3, run: crowdedQueues},
 }
 
 // givesWayWithin is the time of guarantee N1.
