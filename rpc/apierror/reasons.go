@@ -129,7 +129,7 @@ var refusals = map[logv1.Reason]refusal{
 		"the lease ID is already in use", "choose another ID, or let the server assign one"},
 
 	logv1.Reason_REASON_HELD: {conclavev1.ErrorReason_ERROR_REASON_HELD,
-		"another session holds it", "set a wait to join the wait queue, or try again later"},
+		"another request holds it", "set a wait to join the wait queue, or try again later"},
 	logv1.Reason_REASON_CANCELED: {conclavev1.ErrorReason_ERROR_REASON_WAIT_CANCELED, "the request was canceled", ""},
 	logv1.Reason_REASON_ALREADY_HELD: {conclavev1.ErrorReason_ERROR_REASON_ALREADY_HELD,
 		"the session already holds it", "callers that must exclude each other need separate requests, or sessions of their own"},
