@@ -87,6 +87,7 @@ var commandRows = []string{
 	"acquire-mutex name=x lease=2 wait=forever",
 	"release-mutex name=x token=2",
 	"cancel-acquire name=x lease=110",
+	"acquire-mutex name=x lease=110 separate=true wait=forever request=c/1; cancel-request client=c sequence=1",
 	"break-mutex name=x",
 	`acquire-locks parts='name:"shared" units:1' parts='name:"x"' lease=2 ask=1 wait=forever`,
 	withLocks + `release-locks holds='name:"free" token:$rev'`,
