@@ -1,7 +1,6 @@
 package quota
 
 import (
-	"cmp"
 	"fmt"
 	"sync"
 	"time"
@@ -98,32 +97,44 @@ func (t *Tenant) rejectsJobs() bool {
 // HoldsResults reports whether a result of a size must be the last one: the space for jobs is full, and jobs and
 // results take as much as when it became so. The tenant may be nil.
 func (t *Tenant) HoldsResults(bytes int64) bool {
-	return t.JobSpace(bytes) == Full && t.size.fullAt.reached(t.size.estimate()+bytes)
+	return t.JobSpace(bytes) == Full && t.size.fullAt.reached(bytes)
 }
 
 // watermark is the size that jobs and results had when the space for jobs became full. It leaves out all other
-// records, because keys still grow then, and must not stop a backlog.
+// writes, which go on then, and must not stop a backlog. Failed jobs grow too, so it rises until the first result.
 type watermark struct {
-	mu           sync.Mutex
-	jobs, others int64
+	mu sync.Mutex
+	// jobs is the last measurement. results has all that were admitted, and measured those that it includes.
+	mark, jobs, results, measured int64
+	hasResults                    bool
 }
 
-// settle records a measurement that has no deleted records.
-func (w *watermark) settle(total, jobs int64) {
+// admitted returns the bytes of all results so far.
+func (w *watermark) admitted() int64 {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.jobs, w.others = cmp.Or(w.jobs, jobs), total-jobs
+	return w.results
 }
 
-// reached reports whether the namespace's size is at the mark. That is so until the first measurement.
-func (w *watermark) reached(total int64) bool {
+// settle records a measurement that has no deleted records. results is what admitted returned before the reclaim.
+func (w *watermark) settle(jobs, results int64) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return total-w.others >= w.jobs
+	if w.jobs, w.measured = jobs, results; w.mark == 0 || !w.hasResults {
+		w.mark = max(w.mark, jobs)
+	}
+}
+
+// reached adds the bytes of a result, and reports whether the jobs are at the mark. That is so until the first measurement.
+func (w *watermark) reached(result int64) bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.results, w.hasResults = w.results+result, w.hasResults || result > 0
+	return w.jobs+w.results-w.measured >= w.mark
 }
 
 func (w *watermark) clear() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.jobs, w.others = 0, 0
+	w.mark, w.hasResults = 0, false
 }
