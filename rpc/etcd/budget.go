@@ -29,15 +29,19 @@ var (
 	gatewayStreams = []string{"/v3/watch", "/v3/lock/lock", "/v3/election/campaign", "/v3/election/observe", "/v3/maintenance/snapshot"}
 )
 
-// MayHold reports whether a path is that of a renewal or a release.
+// MayHold reports whether a path is that of a renewal, a release, or the login that they need.
 func MayHold(path string) bool {
-	return slices.Contains(holderCalls, path) || slices.Contains(gatewayHolders, path) || path == pb.KV_Txn_FullMethodName
+	return slices.Contains(holderCalls, path) || slices.Contains(gatewayHolders, path) || path == pb.KV_Txn_FullMethodName ||
+		path == pb.Auth_Authenticate_FullMethodName || path == "/v3/auth/authenticate"
 }
 
 // countCall counts a call in the account of ctx.
 func (s *Server) countCall(ctx context.Context, method string, req any) error {
 	message, _ := req.(proto.Message)
 	account := budget.AccountOf(ctx)
+	if method == pb.Auth_Authenticate_FullMethodName { // etcd's client logs in before each stream of renewals
+		account.Visit()
+	}
 	err := account.Admit(proto.Size(message), func() string { return s.shareOf(ctx) }, slices.Contains(holderCalls, method) || resigns(req))
 	if err == nil && slices.Contains(waitingCalls, method) {
 		err = account.Stand()
