@@ -2,6 +2,7 @@ package budget
 
 import (
 	"context"
+	"errors"
 	"time"
 )
 
@@ -102,6 +103,9 @@ func (a *Account) await(ctx context.Context, from *pool, cost func() int, into *
 	}
 	hold, err := from.wait(ctx, cost)
 	if err != nil && !stream {
+		if errors.Is(err, context.DeadlineExceeded) {
+			a.node.timedOut.Store(time.Now().UnixNano())
+		}
 		return ErrOverloaded
 	}
 	_ = a.change(func() error {

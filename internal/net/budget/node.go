@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"sync/atomic"
 	"time"
 )
 
@@ -28,6 +29,8 @@ type Node struct {
 	// Calls and streams have turns of their own, so that neither waits behind the other.
 	callTurns, streamTurns Turns
 	conns                  conns
+	// timedOut is when a call last waited for room in vain, in Unix nanoseconds.
+	timedOut atomic.Int64
 }
 
 // DefaultBytes is the size of the budget of a node without a memory limit.
@@ -66,7 +69,7 @@ func (n *Node) Short() bool {
 
 // Rejecting reports whether a connection, a stream, a wait or a call has found no room within the last minute.
 func (n *Node) Rejecting() bool {
-	return time.Since(time.Unix(0, max(n.Open.rejected.Load(), n.Calls.rejected.Load()))) < time.Minute
+	return time.Since(time.Unix(0, max(n.Open.rejected.Load(), n.Calls.rejected.Load(), n.timedOut.Load()))) < time.Minute
 }
 
 func (n *Node) contended() bool {
