@@ -179,7 +179,7 @@ func (a *Account) TryUpload(size int) bool {
 			a.borrowed, ok = a.node.Open.within(2*size, borrowed)
 		}
 		if !ok {
-			a.node.Calls.rejected.Store(time.Now().UnixNano()) // so that stalled uploads end
+			a.node.uploadDeferred.Store(time.Now().UnixNano()) // so that stalled uploads end
 			return ErrOverloaded
 		}
 		return nil

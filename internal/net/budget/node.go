@@ -29,8 +29,9 @@ type Node struct {
 	// Calls and streams have turns of their own, so that neither waits behind the other.
 	callTurns, streamTurns Turns
 	conns                  conns
-	// timedOut is when a call last waited for room in vain, in Unix nanoseconds.
-	timedOut atomic.Int64
+	// timedOut is when a call last waited for room in vain, and uploadDeferred when a request found none at once. Both
+	// are in Unix nanoseconds.
+	timedOut, uploadDeferred atomic.Int64
 }
 
 // DefaultBytes is the size of the budget of a node without a memory limit.
@@ -64,7 +65,8 @@ func (n *Node) Call(fixed, size int) int { return min(fixed+2*size, n.Calls.Size
 
 // Short reports whether clients wait for room, or were rejected a moment ago.
 func (n *Node) Short() bool {
-	return n.contended() || n.light.used.Load() > n.light.most || n.Calls.rejecting()
+	return n.contended() || n.light.used.Load() > n.light.most || n.Calls.rejecting() ||
+		time.Since(time.Unix(0, n.uploadDeferred.Load())) < stallTime
 }
 
 // Rejecting reports whether a connection, a stream, a wait or a call has found no room within the last minute.
