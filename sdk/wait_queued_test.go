@@ -91,6 +91,15 @@ func TestWaitWhoseRetryIsRejectedIsCanceled(t *testing.T) {
 	}
 }
 
+// A node can fail after the request has joined the wait queue.
+func TestWaitThatFailsInTheNodeIsCanceled(t *testing.T) {
+	node, canceled := rejectingNode(conclavev1.ErrorReason_ERROR_REASON_INTERNAL)
+	_, err := session(t, dial(t, []string{node.serve(t)})).Mutex("a").Lock(t.Context())
+	if !fault.Is(err, fault.Internal) || !canceled.Load() {
+		t.Errorf("got %v; the wait was canceled: %t", err, canceled.Load())
+	}
+}
+
 // The outcome of a wait that the service has decided needs no cancellation.
 func TestWaitThatTimedOutIsNotCanceled(t *testing.T) {
 	node, canceled := rejectingNode(conclavev1.ErrorReason_ERROR_REASON_SHUTTING_DOWN, conclavev1.ErrorReason_ERROR_REASON_WAIT_TIMEOUT)

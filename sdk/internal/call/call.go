@@ -86,7 +86,7 @@ func Wait[Req, Res procedures.Message](ctx context.Context, a *Attempts, m proce
 			return res, nil
 		}
 		// These end the call, possibly after the request has joined the wait queue.
-		a.queued = a.queued || fault.From(err).Has(fault.ShuttingDown, fault.NoQuorum, fault.Overloaded)
+		a.queued = a.queued || fault.From(err).Has(fault.ShuttingDown, fault.NoQuorum, fault.Overloaded, fault.Internal)
 		if again && ctx.Err() == nil && fault.From(err).Retryable() {
 			c.answered()
 			a.Unknown = true

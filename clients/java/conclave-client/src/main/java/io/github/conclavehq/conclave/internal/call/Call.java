@@ -178,7 +178,7 @@ public final class Call<O> implements AutoCloseable {
             }
         }
         unknown |= failure.unknown && !harmless;
-        if (Errors.is(failure.error, Reason.NO_QUORUM, Reason.SHUTTING_DOWN, Reason.OVERLOADED)) {
+        if (Errors.is(failure.error, Reason.NO_QUORUM, Reason.SHUTTING_DOWN, Reason.OVERLOADED, Reason.INTERNAL)) {
             leftWait();
         }
         if (Errors.is(failure.error, Reason.NOT_OWNER) && replaceId()) {
