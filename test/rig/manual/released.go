@@ -14,7 +14,9 @@ import (
 //	clients/python/examples/worker            one in Python or TypeScript
 //	sdk.Client.Put                            a Go name
 //	conclave lock has no flag --slots         a command or flag
-var exceptions = map[string]string{}
+var exceptions = map[string]string{
+	"sdk.Client.Mutex": "`Client.Mutex` now takes options, so update an interface that lists it.",
+}
 
 // IsException reports whether an example of the last release's manual is listed as no longer working.
 func IsException(example string) bool { return exceptions[example] != "" }
