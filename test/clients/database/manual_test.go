@@ -17,13 +17,14 @@ import (
 	conclave "github.com/conclavehq/conclave/sdk"
 	"github.com/conclavehq/conclave/sdk/sqlfence"
 	"github.com/conclavehq/conclave/test/rig/manual"
+	"github.com/conclavehq/conclave/test/rig/profile"
 )
 
 // The bodies of these two functions are the manual's Go examples.
 
-func exampleTx(ctx context.Context, s *conclave.Session, db *sql.DB) error {
+func exampleTx(ctx context.Context, c *conclave.Client, db *sql.DB) error {
 	fence := sqlfence.New(db, sqlfence.Postgres)
-	return s.Mutex("invoice/42").Do(ctx, func(ctx context.Context, h *conclave.Hold) error {
+	return c.Mutex("invoice/42").Do(ctx, func(ctx context.Context, h *conclave.Hold) error {
 		return fence.Tx(ctx, h, nil, func(tx *sql.Tx) error {
 			_, err := tx.ExecContext(ctx, "UPDATE invoices SET state = 'sent' WHERE id = 42")
 			return err
@@ -95,7 +96,7 @@ func TestManualGo(t *testing.T) {
 	}
 
 	i, session := newInvoices(t, postgres), newSession(t)
-	testkit.Must(t, exampleTx(t.Context(), session, i.db.DB))
+	testkit.Must(t, exampleTx(t.Context(), sharedCluster(t).Client(t, profile.ClientPort, profile.Lock), i.db.DB))
 	i.wantSent("Tx")
 	pool, err := pgxpool.New(t.Context(), postgres.source(i.db.database))
 	testkit.Must(t, err)
