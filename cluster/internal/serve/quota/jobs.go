@@ -94,47 +94,39 @@ func (t *Tenant) rejectsJobs() bool {
 	return t.exceeds(t.size.settled.Load()+t.wantedBytes(), jobPercent[High])
 }
 
-// HoldsResults reports whether a result of a size must be the last one: the space for jobs is full, and jobs and
-// results take as much as when it became so. The tenant may be nil.
+// HoldsResults reports whether a result of a size must be the last one: the space for jobs is full, and the
+// namespace is not below its watermark. The tenant may be nil.
 func (t *Tenant) HoldsResults(bytes int64) bool {
-	return t.JobSpace(bytes) == Full && t.size.fullAt.reached(bytes)
+	return t.JobSpace(bytes) == Full && t.size.fullAt.reached(t.size.estimate(), bytes)
 }
 
-// watermark is the size that jobs and results had when the space for jobs became full. It leaves out all other
-// writes, which go on then, and must not stop a backlog. Failed jobs grow too, so it rises until the first result.
+// watermark is the size that results may fill while the space for jobs is full. Keys still grow then, and a backlog
+// cannot drain from above the mark. So it rises until the first result, and once more when keys are rejected.
 type watermark struct {
-	mu sync.Mutex
-	// jobs is the last measurement. results has all that were admitted, and measured those that it includes.
-	mark, jobs, results, measured int64
-	hasResults                    bool
+	mu                       sync.Mutex
+	size                     int64
+	hasResults, keysRejected bool
 }
 
-// admitted returns the bytes of all results so far.
-func (w *watermark) admitted() int64 {
+// settle records a size that has no deleted records.
+func (w *watermark) settle(size int64, keysRejected bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return w.results
-}
-
-// settle records a measurement that has no deleted records. results is what admitted returned before the reclaim.
-func (w *watermark) settle(jobs, results int64) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if w.jobs, w.measured = jobs, results; w.mark == 0 || !w.hasResults {
-		w.mark = max(w.mark, jobs)
+	if w.size == 0 || !w.hasResults || keysRejected && !w.keysRejected {
+		w.size, w.keysRejected = max(w.size, size), keysRejected
 	}
 }
 
-// reached adds the bytes of a result, and reports whether the jobs are at the mark. That is so until the first measurement.
-func (w *watermark) reached(result int64) bool {
+// reached reports whether a size is at the mark, with the bytes of a result if there is one.
+func (w *watermark) reached(size, result int64) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.results, w.hasResults = w.results+result, w.hasResults || result > 0
-	return w.jobs+w.results-w.measured >= w.mark
+	w.hasResults = w.hasResults || result > 0
+	return size+result >= w.size
 }
 
 func (w *watermark) clear() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.mark, w.hasResults = 0, false
+	w.size, w.hasResults, w.keysRejected = 0, false, false
 }

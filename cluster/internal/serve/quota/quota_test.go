@@ -47,23 +47,20 @@ func TestSizeIsExceededAfterTheGrace(t *testing.T) {
 	}
 }
 
-// Guarantee Q23: failures before the first result do not stop a backlog, and results do not raise their own limit.
+// Guarantee Q23: keys that grow beside a backlog do not stop it, and results do not raise their own limit.
 func TestWatermark(t *testing.T) {
 	var w watermark
-	if !w.reached(0) {
-		t.Error("the mark is not reached before the first measurement")
-	}
 	for i, step := range []struct {
-		jobs, result int64
+		settled      int64
+		keysRejected bool
+		size, result int64
 		want         bool
-	}{{880, 0, true}, {900, 1, true}, {899, 0, false}, {890, 9, false}, {890, 10, true}, {920, 0, true}, {910, 0, true}, {899, 0, false}} {
-		if w.settle(step.jobs, w.admitted()); w.reached(step.result) != step.want {
+	}{
+		{950, false, 950, 0, true}, {970, false, 970, 1, true}, {965, false, 965, 1, false}, {980, false, 975, 0, true},
+		{1010, true, 1005, 1, false}, {1030, true, 1020, 0, true},
+	} {
+		if w.settle(step.settled, step.keysRejected); w.reached(step.size, step.result) != step.want {
 			t.Errorf("step %d: reached is not %v", i, step.want)
 		}
-	}
-	before := w.admitted()
-	w.reached(10)
-	if w.settle(890, before); !w.reached(0) {
-		t.Error("a result that arrived during a reclaim does not count")
 	}
 }

@@ -95,10 +95,10 @@ func (t *Tenant) measure(ctx context.Context, local *replica.Replica, reclaims *
 	if local != nil && t.size.reclaiming.TryLock() {
 		reclaims.Go(func() {
 			defer t.size.reclaiming.Unlock()
-			if results := t.size.fullAt.admitted(); t.size.reclaimIfDue(ctx, local, ns.GetId()) {
-				settled := usageOf(ctx, local, ns.GetId())
-				if t.size.settled.Store(settled.GetBytes()); t.exceeds(settled.GetBytes(), jobPercent[Full]) {
-					t.size.fullAt.settle(settled.GetJobBytes(), results)
+			if t.size.reclaimIfDue(ctx, local, ns.GetId()) {
+				settled := usageOf(ctx, local, ns.GetId()).GetBytes()
+				if t.size.settled.Store(settled); t.exceeds(settled, jobPercent[Full]) {
+					t.size.fullAt.settle(settled, rejected)
 				}
 			}
 		})

@@ -579,10 +579,8 @@ type GetUsageResult struct {
 	Bytes int64 `protobuf:"varint,1,opt,name=bytes,proto3" json:"bytes,omitempty"`
 	// The memory that locks, elections, instances, barriers and partitions take.
 	CoordinationBytes int64 `protobuf:"varint,2,opt,name=coordination_bytes,json=coordinationBytes,proto3" json:"coordination_bytes,omitempty"`
-	// What queues, jobs and results take in the files.
-	JobBytes      int64 `protobuf:"varint,3,opt,name=job_bytes,json=jobBytes,proto3" json:"job_bytes,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
 }
 
 func (x *GetUsageResult) Reset() {
@@ -625,13 +623,6 @@ func (x *GetUsageResult) GetBytes() int64 {
 func (x *GetUsageResult) GetCoordinationBytes() int64 {
 	if x != nil {
 		return x.CoordinationBytes
-	}
-	return 0
-}
-
-func (x *GetUsageResult) GetJobBytes() int64 {
-	if x != nil {
-		return x.JobBytes
 	}
 	return 0
 }
@@ -773,11 +764,10 @@ const file_conclave_query_v1_system_proto_rawDesc = "" +
 	"\x06shards\x18\x02 \x03(\v2\x16.conclave.log.v1.ShardR\x06shards\x12\"\n" +
 	"\rlast_shard_id\x18\x03 \x01(\x04R\vlastShardId\"\n" +
 	"\n" +
-	"\bGetUsage\"r\n" +
+	"\bGetUsage\"U\n" +
 	"\x0eGetUsageResult\x12\x14\n" +
 	"\x05bytes\x18\x01 \x01(\x03R\x05bytes\x12-\n" +
-	"\x12coordination_bytes\x18\x02 \x01(\x03R\x11coordinationBytes\x12\x1b\n" +
-	"\tjob_bytes\x18\x03 \x01(\x03R\bjobBytes\"A\n" +
+	"\x12coordination_bytes\x18\x02 \x01(\x03R\x11coordinationBytes\"A\n" +
 	"\vFindRequest\x12\x16\n" +
 	"\x06client\x18\x01 \x01(\tR\x06client\x12\x1a\n" +
 	"\bsequence\x18\x02 \x01(\x04R\bsequence\"-\n" +

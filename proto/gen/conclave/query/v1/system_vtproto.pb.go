@@ -587,11 +587,6 @@ func (m *GetUsageResult) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
-	if m.JobBytes != 0 {
-		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.JobBytes))
-		i--
-		dAtA[i] = 0x18
-	}
 	if m.CoordinationBytes != 0 {
 		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.CoordinationBytes))
 		i--
@@ -902,9 +897,6 @@ func (m *GetUsageResult) SizeVT() (n int) {
 	}
 	if m.CoordinationBytes != 0 {
 		n += 1 + protohelpers.SizeOfVarint(uint64(m.CoordinationBytes))
-	}
-	if m.JobBytes != 0 {
-		n += 1 + protohelpers.SizeOfVarint(uint64(m.JobBytes))
 	}
 	n += len(m.unknownFields)
 	return n
@@ -2002,25 +1994,6 @@ func (m *GetUsageResult) UnmarshalVT(dAtA []byte) error {
 				b := dAtA[iNdEx]
 				iNdEx++
 				m.CoordinationBytes |= int64(b&0x7F) << shift
-				if b < 0x80 {
-					break
-				}
-			}
-		case 3:
-			if wireType != 0 {
-				return fmt.Errorf("proto: wrong wireType = %d for field JobBytes", wireType)
-			}
-			m.JobBytes = 0
-			for shift := uint(0); ; shift += 7 {
-				if shift >= 64 {
-					return protohelpers.ErrIntOverflow
-				}
-				if iNdEx >= l {
-					return io.ErrUnexpectedEOF
-				}
-				b := dAtA[iNdEx]
-				iNdEx++
-				m.JobBytes |= int64(b&0x7F) << shift
 				if b < 0x80 {
 					break
 				}
