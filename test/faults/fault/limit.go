@@ -57,7 +57,7 @@ func stateLimit(ctx context.Context, s *Scene) error {
 		if _, err := c.Delete(ctx, ballast(steps), conclave.WithPrefix()); err != nil && !errors.Is(err, conclave.ErrNoSpace) {
 			return err
 		}
-		if _, err := c.Put(ctx, "probe", "", conclave.WithLease(lease)); err == nil {
+		if _, err := c.Queue("probe").Enqueue(ctx, nil, conclave.WithDedup("probe")); err == nil { // new jobs are accepted last
 			spare--
 		}
 	}
