@@ -424,13 +424,12 @@ public final class Driver {
         }
     }
 
-    /** The stop takes effect before the thread that has waited for the command continues. */
+    /** The signal may go to another thread, so the command ends only when the process has stopped. */
     private void stall(Operation op) throws Exception {
         Grant grant = op.has("job") ? job(op) : hold(op, "of");
         passes(grant);
-        Process kill = new ProcessBuilder(
-                        "sh", "-c", "kill -STOP " + ProcessHandle.current().pid())
-                .start();
+        String stop = "kill -STOP $PPID; until ps -o state= -p $PPID | grep -q T; do sleep 0.01; done";
+        Process kill = new ProcessBuilder("sh", "-c", stop).start();
         kill.getInputStream().read();
         op.respond("held", passes(grant));
     }
