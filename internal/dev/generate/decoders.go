@@ -23,8 +23,35 @@ var decodedInPlace = []proto.Message{
 
 var unsafeDecoder = regexp.MustCompile(`(?ms)^func \(m \*(\w+)\) UnmarshalVTUnsafe\(dAtA \[\]byte\) error \{\n.*?^\}\n`)
 
-// trimDecoders removes UnmarshalVTUnsafe from all messages that the product does not decode in place.
-// That saves a fifth of the generated code.
+// The parts of a generated decoder that repeat for each field.
+const (
+	failure    = `\s+if [^{]+\{\s+return [^\n]+\s+\}`
+	varintLoop = `\s+for shift := uint\(0\); ; shift \+= 7 \{` + failure + failure +
+		`\s+b := dAtA\[iNdEx\]\s+iNdEx\+\+\s+(\S+) \|= (\S+)\(b&0x7F\) << shift\s+if b < 0x80 \{\s+break\s+\}\s+\}`
+	advance = "\nif bad != nil {\nreturn bad\n}\niNdEx = next"
+)
+
+// sharedParts replaces them with calls of package decode, which makes the binary 2 MB smaller.
+var sharedParts = []struct {
+	generated *regexp.Regexp
+	shared    string
+}{
+	{
+		regexp.MustCompile(`if wireType != 0 \{\s+return [^\n]+\s+\}\s+(m\.\w+ = 0|var v \S+)` + varintLoop),
+		"$1\nvalue, next, bad := decode.Varint(dAtA, iNdEx, wire)" + advance + "\n$2 = $3(value)",
+	},
+	{
+		regexp.MustCompile(`if wireType != 2 \{\s+return [^\n]+\s+\}\s+var \w+ \w+` + varintLoop + `(?:\s+intStringLen := int\(stringLen\))?` +
+			failure + `\s+postIndex := iNdEx \+ \w+` + failure + failure),
+		"next, postIndex, bad := decode.Bytes(dAtA, iNdEx, wire)" + advance,
+	},
+	{regexp.MustCompile(`\bintStringLen\b`), "postIndex-iNdEx"},
+	{regexp.MustCompile(`fmt\.Errorf\("proto: .*`), "decode.BadTag(wire)"},
+	{regexp.MustCompile(`fmt "fmt"`), `decode "github.com/conclavehq/conclave/proto/internal/decode"`},
+}
+
+// trimDecoders removes UnmarshalVTUnsafe from all messages that the product does not decode in place, which saves a
+// fifth of the generated code. It shortens the other decoders.
 func trimDecoders() error {
 	reached := make(map[protoreflect.FullName]bool)
 	for _, m := range decodedInPlace {
@@ -46,6 +73,9 @@ func trimDecoders() error {
 			}
 			return nil
 		})
+		for _, part := range sharedParts {
+			source = part.generated.ReplaceAll(source, []byte(part.shared))
+		}
 		if !bytes.Contains(source, []byte("unsafe.")) {
 			source = bytes.Replace(source, []byte("\tunsafe \"unsafe\"\n"), nil, 1)
 		}
