@@ -112,7 +112,7 @@ BINARY := "$(CONCLAVE_TEST_BINARY)"
 
 build: ## Build the static binary bin/conclave
 	go build -pgo=$(PGO) -o $(PROGRAM) \
-		-ldflags='-s -w -funcalign=8 -X $(INFO).Version=$(VERSION) -X $(INFO).built=$(COMMIT)' ./cmd/conclave
+		-ldflags='-s -w -funcalign=16 -X $(INFO).Version=$(VERSION) -X $(INFO).built=$(COMMIT)' ./cmd/conclave
 
 # Releases contain Go's runtime and its TLS, so they need its latest fixes. The go command downloads this version.
 RELEASE_TOOLCHAIN := go1.27.3

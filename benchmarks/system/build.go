@@ -19,7 +19,7 @@ func Build(ctx context.Context, module, dir string) (map[string]string, error) {
 		{Conclave{}.Name(), filepath.Dir(module), "./cmd/conclave", "cmd/conclave/cpu.pgo"},
 	} {
 		program := filepath.Join(dir, target.name)
-		cmd := exec.CommandContext(ctx, "go", "build", "-C", target.from, "-trimpath", "-tags=grpcnotrace", "-ldflags=-s -w -funcalign=8",
+		cmd := exec.CommandContext(ctx, "go", "build", "-C", target.from, "-trimpath", "-tags=grpcnotrace", "-ldflags=-s -w -funcalign=16",
 			"-pgo", target.pgo, "-o", program, target.pkg)
 		cmd.Env = append(os.Environ(), "CGO_ENABLED=0")
 		if out, err := cmd.CombinedOutput(); err != nil {
