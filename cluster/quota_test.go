@@ -112,6 +112,39 @@ func TestSizeQuota(t *testing.T) {
 	}
 }
 
+// Promise S8: keys do not stop the locks of etcd's clients, which are small keys with a short lease and no request ID.
+func TestLocksOfEtcdOverASizeQuota(t *testing.T) {
+	testtier.Slow(t)
+	blue := newTenant(t, api.NamespaceOptions{})
+	leasedPut := func(lease int64, size int) *logv1.Command {
+		return &logv1.Command{Body: &logv1.Command_Put{Put: &logv1.Put{Key: []byte("lock"), Value: make([]byte, size), LeaseId: lease}}}
+	}
+	limit := func(bytes int64) {
+		if _, err := blue.SetQuota(within(t), "blue", &bytes, nil); err != nil {
+			t.Fatal(err)
+		}
+	}
+	blue.lock()
+	value := make([]byte, 600<<10)
+	_, _ = rand.Read(value)
+	blue.must(putCommand("large", string(value)))
+	limit(500 << 10)
+	blue.untilRejected()
+
+	blue.must(&logv1.Command{Body: &logv1.Command_GrantLease{GrantLease: &logv1.GrantLease{LeaseId: 8, TtlMs: 60_000}}})
+	blue.must(leasedPut(8, 100))
+	native := leasedPut(8, 100)
+	native.RequestId = &logv1.RequestId{Client: "c", Sequence: 1}
+	for name, put := range map[string]*logv1.Command{"a large key": leasedPut(8, 8<<10), "a long lease": leasedPut(7, 100), "the native API": native} {
+		if _, err := blue.try(put); !errors.Is(err, api.ErrNoSpace) {
+			t.Errorf("%s: %v", name, err)
+		}
+	}
+
+	limit(300 << 10)
+	testkit.Until(t, patience, "a lock is rejected at twice the quota", func() bool { return errors.Is(second(blue.try(leasedPut(8, 100))), api.ErrNoSpace) })
+}
+
 func TestRaisedSizeQuotaAdmitsTheNextWrite(t *testing.T) {
 	testtier.Slow(t)
 	blue := newTenant(t, api.NamespaceOptions{MaxBytes: 1})

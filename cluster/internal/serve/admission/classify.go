@@ -25,9 +25,10 @@ var (
 	accumulating = demand{memory: continuing, keySpace: continuing}
 	// coordination ends with its session.
 	coordination = demand{headroom: continuing}
-	// leased is for the keys and leases that are the locks, terms and instances of etcd's clients. As in etcd, they
-	// stop with other keys.
-	leased = stored.and(coordination)
+	// leased is for the keys and leases that are the locks, terms and instances of etcd's clients.
+	leased = demand{leasedSpace: continuing, headroom: continuing}
+	// manyLeased replaces it while such keys are what fills the memory.
+	manyLeased = demand{memory: continuing, leasedSpace: continuing}
 )
 
 // liveTTL is the longest TTL that is usual for a session, and the default of etcd's. Longer leases mostly
@@ -42,6 +43,9 @@ func (b *batch) classify(c *candidate, l levels) (d demand) {
 			d[writes] = continuing
 		}
 	}
+	if l[keySpace] == full && d[leasedSpace] != ending && !b.resemblesLock(c) {
+		d[keySpace] = continuing
+	}
 	if l[memory] != normal {
 		d[memory] = max(d[memory], b.classifyKick(command))
 	}
@@ -52,6 +56,19 @@ func (b *batch) classify(c *candidate, l levels) (d demand) {
 		d[headroom] = continuing
 	}
 	return d
+}
+
+// resemblesLock reports whether a command with leases or leased keys can be a lock, a term or an instance of etcd's
+// APIs: it has no request ID, it is small, and so are the TTLs of its keys.
+func (b *batch) resemblesLock(c *candidate) bool {
+	resembles := c.decode().GetRequestId() == nil && len(c.encoded) <= smallWrite
+	eachOperation(c.decode(), func(op operation) {
+		if id := op.GetPut().GetLeaseId(); id != 0 && resembles {
+			answer := b.ask(c.decode(), &queryv1.Query{Body: &queryv1.Query_GetLease{GetLease: &queryv1.GetLease{LeaseId: id}}})
+			resembles = answer.GetGetLease().GetLease().GetTtlMs() <= liveTTL.Milliseconds()
+		}
+	})
+	return resembles
 }
 
 // classifyKick returns what a command is to the memory if it is a kick. A dead job takes no memory, and
@@ -191,7 +208,7 @@ func (b *batch) classifyWrites(command *logv1.Command) (d demand) {
 		case job != nil:
 			d = d.and(newJob)
 		case put.GetLeaseId() != 0 && keysFill:
-			d = d.and(accumulating)
+			d = d.and(manyLeased)
 		case put.GetLeaseId() != 0:
 			d = d.and(leased)
 		case put != nil:

@@ -57,7 +57,7 @@ type Gate struct {
 	// most is what takes the most memory on this node, nil while that is below half of the limit.
 	most     atomic.Pointer[peerv1.MemoryUse]
 	spare    spareGrants
-	fullAt   watermark
+	fullAt   quota.Watermark
 	sessions reserve
 	// used is the last measurement of the memory.
 	used atomic.Int64
@@ -159,7 +159,7 @@ func (b *batch) decide(c *candidate, l levels) (_ resource, rejected bool) {
 // checkLevels checks a command against the nodes and the size quota, and trims it. tenant may be nil.
 func (b *batch) checkLevels(c *candidate, tenant *quota.Tenant) error {
 	c.size = storedSize(c)
-	own := levels{jobSpace: tenant.JobSpace(c.size), keySpace: fullIf(tenant.OverSize()), headroom: fullIf(tenant.RejectsLocks())}
+	own := levels{jobSpace: tenant.JobSpace(c.size), keySpace: fullIf(tenant.OverSize()), leasedSpace: fullIf(tenant.FarOverSize()), headroom: fullIf(tenant.RejectsLocks())}
 	if r, rejected := b.decide(c, b.nodes.levels); rejected {
 		return b.nodes.rejection(r)
 	}

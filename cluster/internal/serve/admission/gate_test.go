@@ -118,7 +118,7 @@ func TestWorstNodeOfAShard(t *testing.T) {
 		{"x", &peerv1.StatusResponse{SpareBytes: new(int64(200))}, nodes{spare: 200}},
 		{"y", &peerv1.StatusResponse{SpareBytes: new(int64(199)), MemoryPressure: atShare}, nodes{levels: memoryHigh, fullest: "y", pressure: atShare, tight: true, spare: 199}},
 		{"near", &peerv1.StatusResponse{NearNoSpace: true}, nodes{levels: levels{memory: high, jobSpace: high}, fullest: "y", pressure: atShare, tight: true, spare: 199}},
-		{"short", &peerv1.StatusResponse{NoSpace: true}, nodes{levels: levels{memory: high, jobSpace: full, keySpace: full}, fullest: "y", pressure: atShare, tight: true, spare: 199}},
+		{"short", &peerv1.StatusResponse{NoSpace: true}, nodes{levels: levels{memory: high, jobSpace: full, keySpace: full, leasedSpace: full}, fullest: "y", pressure: atShare, tight: true, spare: 199}},
 		{"z", worst, nodes{levels: exhausted, fullest: "z", pressure: critical, most: worst.MostMemory, tight: true, spare: 1}},
 	} {
 		r.reports = append(r.reports, peers.NodeStatus{Node: step.node, Status: step.status, Asked: now})

@@ -1,14 +1,12 @@
 package admission
 
 import (
-	"sync"
-
 	"github.com/conclavehq/conclave/cluster/internal/serve/quota"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 )
 
 // A result is accepted at any level, and kept for as long as was promised (guarantee Q23). So the leader slows the
-// queues down instead: from high on, few jobs are in flight, and at full a result stops its queue.
+// queues down instead: from high on, few jobs are in flight, and at full results stop their queue (see quota.Watermark).
 
 // marksFormat is the first command format with the fields that this file sets and clears.
 const marksFormat = 18
@@ -51,39 +49,14 @@ func (t *trimmer) slowDown(tenant *quota.Tenant, space quota.Level) {
 	})
 }
 
-// holdsResults reports whether a result of a size must be the last one. A backlog whose acks free more than they
-// store still drains at a limit, because the sizes then fall below those at which the space became full.
+// holdsResults reports whether a result of a size must be the last one.
 func (g *Gate) holdsResults(of nodes, tenant *quota.Tenant, size int64) bool {
-	return of.levels[jobSpace] == full && g.fullAt.reached(g.opts.Disk().State, size, of.levels[keySpace] == full) || tenant.HoldsResults(size)
-}
-
-// watermark is the size of this node's state when a disk became full. Keys still grow then, and a backlog cannot drain
-// from above the mark. So it rises at the first result, and once more when keys are rejected.
-type watermark struct {
-	mu sync.Mutex
-	// added has the results that were admitted since the state was measured.
-	mark, measured, added    int64
-	hasResults, keysRejected bool
-}
-
-// reached adds bytes to a measurement of the state, and reports whether that is at the mark.
-func (w *watermark) reached(measured, bytes int64, keysRejected bool) bool {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if w.mark == 0 || bytes > 0 && !w.hasResults || keysRejected && !w.keysRejected {
-		w.mark, w.hasResults, w.keysRejected = max(w.mark, measured), w.hasResults || bytes > 0, w.keysRejected || keysRejected
+	disk := g.opts.Disk()
+	allowance := quota.Allowance(disk.State)
+	if disk.Least > 0 {
+		allowance = min(allowance, disk.Least/8) // half of the way to the minimum
 	}
-	if measured != w.measured {
-		w.measured, w.added = measured, 0
-	}
-	w.added += bytes
-	return measured+w.added >= w.mark
-}
-
-func (w *watermark) clear() {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	w.mark, w.hasResults, w.keysRejected = 0, false, false
+	return of.levels[jobSpace] == full && g.fullAt.Reached(size, disk.State, allowance) || tenant.HoldsResults(size)
 }
 
 // ResultsAtLimit reports whether the queues of a namespace that wait for space must continue to wait.

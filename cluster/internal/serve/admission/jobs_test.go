@@ -37,15 +37,15 @@ func TestJobsAreRejectedNearALimit(t *testing.T) {
 }
 
 // Guarantee Q23: a result is stored at every level. At full, it stops its queue, whatever the size of the body,
-// unless the state has shrunk.
+// unless it is within the allowance or the state has shrunk.
 func TestResultsAtALimit(t *testing.T) {
 	for _, c := range []struct {
 		reached       levels
 		state         int64
 		body, granted int
-	}{{nearDisk, 1e6, 0, 1}, {diskLimit, 1e6, 0, 0}, {diskLimit, 1e6 - 1000, 0, 0}, {diskLimit, 1e6 - 3000, 0, 1}, {memoryFull, 1e6, 5000, 1}} {
+	}{{nearDisk, 50e3, 0, 1}, {diskLimit, 50e3, 0, 0}, {diskLimit, 49e3, 0, 0}, {diskLimit, 47e3, 0, 1}, {diskLimit, 100e3, 0, 1}, {memoryFull, 50e3, 5000, 1}} {
 		s := newApplying(t)
-		s.fullAt.reached(1e6, 0, false)
+		s.fullAt.Reached(0, 50e3, 0)
 		s.disk.State = c.state
 		s.must(unlimited, `enqueue{queue:"x" body:"`+strings.Repeat("b", 5000)+`"}; claim_jobs{queue:"x" lease_id:1}; `+withJob)
 		s.must(c.reached, `txn{success{ack_job{queue:"x" job_id:1 receipt:3 result:"`+strings.Repeat("r", 2000)+`"}}}`)
@@ -54,18 +54,6 @@ func TestResultsAtALimit(t *testing.T) {
 		if len(job.GetResult()) != 2000 || len(job.GetBody()) != c.body || len(granted) != c.granted {
 			t.Errorf("%+v: the result has %d bytes and the body %d, and %d jobs are granted", c, len(job.GetResult()), len(job.GetBody()), len(granted))
 		}
-	}
-}
-
-// Guarantee Q23: what keys add before the first result, or until they are rejected, does not stop a backlog.
-func TestWatermarkRisesWithKeys(t *testing.T) {
-	var w watermark
-	w.reached(950, 0, false)
-	if !w.reached(1000, 1, false) || w.reached(990, 1, false) || !w.reached(1010, 1, false) || !w.reached(1005, 0, false) {
-		t.Errorf("the mark is %d, want 1000", w.mark)
-	}
-	if !w.reached(1100, 0, true) || w.reached(1090, 1, true) || !w.reached(1200, 1, true) || !w.reached(1150, 0, true) {
-		t.Errorf("the mark is %d, want 1100", w.mark)
 	}
 }
 
@@ -114,8 +102,8 @@ func TestLeasedKeysAtTheMemoryLimit(t *testing.T) {
 	for most, want := range map[*peerv1.MemoryUse]demand{
 		{NamespaceId: 1, Kind: keys.KindJobs.String()}:       leased,
 		{NamespaceId: 2, Kind: keys.KindLeasedKeys.String()}: leased,
-		{NamespaceId: 1, Kind: keys.KindLeasedKeys.String()}: accumulating,
-		nil: accumulating, // a node that has not reported yet
+		{NamespaceId: 1, Kind: keys.KindLeasedKeys.String()}: manyLeased,
+		nil: manyLeased, // a node that has not reported yet
 	} {
 		if got := (&batch{nodes: nodes{most: most}}).classifyWrites(command); got != want {
 			t.Errorf("with %v, the demand is %v", most, got)

@@ -58,7 +58,7 @@ func (n nodes) rejection(r resource) error {
 
 // add includes a node, whose state takes some memory.
 func (n *nodes) add(name string, d peers.DiskLimits, s *peerv1.StatusResponse, used int64) {
-	own := levels{keySpace: fullIf(d.NoSpace), jobSpace: fullIf(d.NoSpace || d.ResultsAtLimit), headroom: fullIf(d.ReserveUsed || s.MemoryPressure == critical)}
+	own := levels{keySpace: fullIf(d.NoSpace), leasedSpace: fullIf(d.NoSpace), jobSpace: fullIf(d.NoSpace || d.ResultsAtLimit), headroom: fullIf(d.ReserveUsed || s.MemoryPressure == critical)}
 	if d.NearNoSpace {
 		own[jobSpace] = max(own[jobSpace], high)
 	}
@@ -165,7 +165,7 @@ func (g *Gate) Run(ctx context.Context) {
 		if !g.opts.Disk().ResultsAtLimit && !slices.ContainsFunc(g.opts.Reports(), func(r peers.NodeStatus) bool {
 			return g.binding(r) && (r.Status.GetResultsAtLimit() || r.Status.GetFitness().GetNeededIn().GetResultsAtLimit())
 		}) {
-			g.fullAt.clear()
+			g.fullAt.Clear()
 		}
 		noSpace, noMemory := g.Alarms()
 		g.logChanges(hadNoSpace, noSpace, "is low on disk space or over its quota")

@@ -34,6 +34,8 @@ const (
 	// jobSpace and keySpace are parts of the disks and the size quotas.
 	jobSpace
 	keySpace
+	// leasedSpace is keySpace and, under a size quota, some more for the locks, terms and instances of etcd's clients.
+	leasedSpace
 	// headroom is what those leave for locks, terms and instances.
 	headroom
 	// writes is a namespace's write quota.

@@ -84,10 +84,10 @@ func eachOf(m protoreflect.ProtoMessage, oneof protoreflect.Name, format string)
 var (
 	unlimited  = levels{}
 	nearDisk   = levels{jobSpace: high}
-	diskLimit  = levels{jobSpace: full, keySpace: full}
+	diskLimit  = levels{jobSpace: full, keySpace: full, leasedSpace: full}
 	memoryHigh = levels{memory: high}
 	memoryFull = levels{memory: full}
-	exhausted  = levels{memory: full, jobSpace: full, keySpace: full, headroom: full}
+	exhausted  = levels{memory: full, jobSpace: full, keySpace: full, leasedSpace: full, headroom: full}
 	// columns are those of the golden table.
 	columns = []levels{nearDisk, {jobSpace: full}, diskLimit, memoryHigh, memoryFull, exhausted, {writes: full}}
 )

@@ -2,7 +2,6 @@ package quota
 
 import (
 	"fmt"
-	"sync"
 	"time"
 
 	"github.com/conclavehq/conclave/cluster/api"
@@ -97,36 +96,5 @@ func (t *Tenant) rejectsJobs() bool {
 // HoldsResults reports whether a result of a size must be the last one: the space for jobs is full, and the
 // namespace is not below its watermark. The tenant may be nil.
 func (t *Tenant) HoldsResults(bytes int64) bool {
-	return t.JobSpace(bytes) == Full && t.size.fullAt.reached(t.size.estimate(), bytes)
-}
-
-// watermark is the size that results may fill while the space for jobs is full. Keys still grow then, and a backlog
-// cannot drain from above the mark. So it rises until the first result, and once more when keys are rejected.
-type watermark struct {
-	mu                       sync.Mutex
-	size                     int64
-	hasResults, keysRejected bool
-}
-
-// settle records a size that has no deleted records.
-func (w *watermark) settle(size int64, keysRejected bool) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if w.size == 0 || !w.hasResults || keysRejected && !w.keysRejected {
-		w.size, w.keysRejected = max(w.size, size), keysRejected
-	}
-}
-
-// reached reports whether a size is at the mark, with the bytes of a result if there is one.
-func (w *watermark) reached(size, result int64) bool {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	w.hasResults = w.hasResults || result > 0
-	return size+result >= w.size
-}
-
-func (w *watermark) clear() {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	w.size, w.hasResults, w.keysRejected = 0, false, false
+	return t.JobSpace(bytes) == Full && t.size.fullAt.Reached(bytes, t.size.settled.Load(), Allowance(t.quota().GetMaxBytes()))
 }

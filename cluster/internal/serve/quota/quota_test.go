@@ -47,20 +47,26 @@ func TestSizeIsExceededAfterTheGrace(t *testing.T) {
 	}
 }
 
-// Guarantee Q23: keys that grow beside a backlog do not stop it, and results do not raise their own limit.
+// Guarantee Q23. The allowance is 25, and each step is a result and the size that was measured before it.
 func TestWatermark(t *testing.T) {
-	var w watermark
-	for i, step := range []struct {
-		settled      int64
-		keysRejected bool
-		size, result int64
-		want         bool
-	}{
-		{950, false, 950, 0, true}, {970, false, 970, 1, true}, {965, false, 965, 1, false}, {980, false, 975, 0, true},
-		{1010, true, 1005, 1, false}, {1030, true, 1020, 0, true},
+	type step struct {
+		result, measured int64
+		reached          bool
+	}
+	for name, steps := range map[string][]step{
+		"results that are larger than their jobs": {{20, 950, false}, {20, 950, true}, {0, 985, true}, {0, 980, false}, {5, 980, true}, {0, 995, true}, {0, 985, true}},
+		"results that are smaller":                {{20, 1200, false}, {20, 1150, false}, {20, 1100, false}, {90, 1100, true}, {0, 1000, false}},
+		"keys that grow beside them":              {{5, 950, false}, {5, 980, false}, {5, 1010, false}, {20, 980, false}, {5, 990, false}},
+		"a new leader":                            {{0, 975, true}, {0, 970, false}},
 	} {
-		if w.settle(step.settled, step.keysRejected); w.reached(step.size, step.result) != step.want {
-			t.Errorf("step %d: reached is not %v", i, step.want)
+		var w Watermark
+		for range 2 {
+			for i, s := range steps {
+				if w.Reached(s.result, s.measured, Allowance(1000)) != s.reached {
+					t.Errorf("%s, step %d: reached is not %v", name, i, s.reached)
+				}
+			}
+			w.Clear()
 		}
 	}
 }

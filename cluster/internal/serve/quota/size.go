@@ -38,7 +38,7 @@ type size struct {
 	coordination atomic.Int64
 	// settled is the least size since the last reclaim, and so has no deleted records.
 	settled atomic.Int64
-	fullAt  watermark
+	fullAt  Watermark
 	// wanted has the last rejected jobs, until they would fit.
 	wanted atomic.Pointer[rejection]
 
@@ -78,8 +78,8 @@ func (t *Tenant) measure(ctx context.Context, local *replica.Replica, reclaims *
 	t.size.admitted.Add(-t.size.carried)
 	t.size.carried = admitted - t.size.carried
 	t.size.coordination.Store(usage.GetCoordinationBytes())
-	if !t.exceeds(usage.GetBytes(), jobPercent[Full]) {
-		t.size.fullAt.clear()
+	if t.JobSpace(0) != Full {
+		t.size.fullAt.Clear()
 	}
 	if near(usage.GetBytes(), limit) {
 		t.monitor.alarmed.LoadOrStore(t, nil)
@@ -96,10 +96,7 @@ func (t *Tenant) measure(ctx context.Context, local *replica.Replica, reclaims *
 		reclaims.Go(func() {
 			defer t.size.reclaiming.Unlock()
 			if t.size.reclaimIfDue(ctx, local, ns.GetId()) {
-				settled := usageOf(ctx, local, ns.GetId()).GetBytes()
-				if t.size.settled.Store(settled); t.exceeds(settled, jobPercent[Full]) {
-					t.size.fullAt.settle(settled, rejected)
-				}
+				t.size.settled.Store(usageOf(ctx, local, ns.GetId()).GetBytes())
 			}
 		})
 	}

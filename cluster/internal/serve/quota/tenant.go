@@ -44,6 +44,12 @@ func (t *Tenant) RejectsLocks() bool {
 	return t.OverSize() && t.exceeds(t.size.coordination.Load(), coordinationPercent)
 }
 
+// FarOverSize reports whether the namespace is over its size quota by that part. The locks of etcd's clients are keys, and
+// cannot be measured apart, but little else is added beyond the quota. The tenant may be nil.
+func (t *Tenant) FarOverSize() bool {
+	return t.OverSize() && t.exceeds(t.size.settled.Load(), 100+coordinationPercent)
+}
+
 // TakeWrite takes a token of the write quota, or returns the time until the next one. It does neither
 // without such a quota. The tenant may be nil.
 func (t *Tenant) TakeWrite() (taken bool, wait time.Duration) {
