@@ -28,7 +28,7 @@ var (
 	sessionsExpiredDesc = namespaceDesc("sessions_expired_total", "Leases that expired instead of being revoked, except those that were only a TTL for keys.")
 	disconnectedDesc    = namespaceDesc("sessions_disconnected", "Sessions that are in the grace period of release_on_disconnect.")
 	disconnectEndsDesc  = namespaceDesc("sessions_expired_on_disconnect_total", "Expired sessions that were disconnected; see release_on_disconnect.")
-	holdsLostDesc       = namespaceDesc("holds_lost_total", "Grants (lock, election, claim, barrier or partitions) that expired, or were broken by someone other than their holder.", "kind", "cause")
+	holdsLostDesc       = namespaceDesc("holds_lost_total", "Grants (lock, election, claim, barrier or partitions) that expired, were broken by someone other than their holder, or reached the time_limit of a lock or a term.", "kind", "cause")
 	locksDesc           = namespaceDesc("locks_held", "Locks that have a holder.")
 	lockWaitersDesc     = namespaceDesc("lock_waiters", "Waiters of all locks.")
 	longestHoldDesc     = namespaceDesc("lock_longest_hold_seconds", "Longest current hold of a lock. Of shared holds, that in the first slot counts.")
@@ -95,6 +95,9 @@ func (m recipeMetrics) Collect(metrics chan<- prometheus.Metric) {
 		for kind, label := range grantKinds {
 			s.counter(holdsLostDesc, l.Expired[kind], label, "expired")
 			s.counter(holdsLostDesc, l.Broken[kind], label, "broken")
+		}
+		for _, kind := range []queryv1.LostEvent_Kind{queryv1.LostEvent_KIND_MUTEX, queryv1.LostEvent_KIND_ELECTION} {
+			s.counter(holdsLostDesc, l.Limited[kind], grantKinds[kind], "time_limit")
 		}
 	}
 	for key, q := range m.sample.Queues {

@@ -36,6 +36,7 @@ var holderCalls = []string{
 	procedures.LeaveGroup.Path, procedures.YieldPartitions.Path, procedures.UpdateInstance.Path, procedures.DeregisterInstance.Path,
 	procedures.CancelAcquire.Path, procedures.CancelLocks.Path, procedures.CancelCampaign.Path, procedures.CancelClaim.Path,
 	procedures.CancelAwait.Path, procedures.CancelBarrier.Path, procedures.CancelRate.Path, procedures.CancelRequest.Path,
+	procedures.ExtendTimeLimit.Path, procedures.AbandonLease.Path,
 }
 
 // holds reports whether a call is one of holderCalls, or a transaction like them.

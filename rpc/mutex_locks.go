@@ -22,16 +22,21 @@ func planAcquireLocks(req *conclavev1.AcquireLocksRequest) (out change[*conclave
 		Card:        translate.LogCard(req.GetCard()),
 		Keeps:       translate.Each(req.GetKeeps(), translate.LogHoldRef),
 		Separate:    req.GetSeparate(),
+		TimeLimitMs: translate.Millis(req.GetTimeLimit()),
 	}
 	out.of, out.command = req, &logv1.Command{Body: &logv1.Command_AcquireLocks{AcquireLocks: acquire}}
 	out.respond = func(result *logv1.Result) *conclavev1.AcquireLocksResponse {
 		first := result.GetAcquireLocks()
-		return &conclavev1.AcquireLocksResponse{Token: first.GetToken(), Slots: first.GetSlots(), Lost: result.GetLost()}
+		return &conclavev1.AcquireLocksResponse{
+			Token: first.GetToken(), Slots: first.GetSlots(), Lost: result.GetLost(),
+			TimeLimit: translate.OptionalDuration(result.GetAcquireLocks().GetTimeLimitMs()),
+		}
 	}
 	out.ticket = func(result *logv1.Result) int64 { return result.GetAcquireLocks().GetTicket() }
 	out.granted = func(result *logv1.Result, grant *queryv1.TicketEvent) *conclavev1.AcquireLocksResponse {
 		return &conclavev1.AcquireLocksResponse{
 			Token: grant.GetToken(), Slots: grant.GetSlots(), Ticket: result.GetAcquireLocks().GetTicket(), Lost: result.GetLost(),
+			TimeLimit: translate.OptionalDuration(result.GetAcquireLocks().GetTimeLimitMs()),
 		}
 	}
 	return out, nil

@@ -42,6 +42,7 @@ func (c *check) acquireLocks(req *conclavev1.AcquireLocksRequest) {
 	c.ask(askOf(req))
 	c.wait(req.GetWait(), req.GetWaitForever())
 	c.duration("lock_delay", req.GetLockDelay(), 0, maxLockDelay)
+	c.timeLimit("time_limit", req.GetTimeLimit())
 	c.card(req.GetCard())
 	c.keeps(req.GetKeeps())
 }

@@ -20,6 +20,7 @@ func (c *check) acquireMutex(req *conclavev1.AcquireMutexRequest) {
 	c.card(req.GetCard())
 	c.keeps(req.GetKeeps())
 	c.separate(req)
+	c.timeLimit("time_limit", req.GetTimeLimit())
 }
 
 func (c *check) campaign(req *conclavev1.CampaignRequest) {
@@ -30,6 +31,7 @@ func (c *check) campaign(req *conclavev1.CampaignRequest) {
 	c.wait(req.GetWait(), req.GetWaitForever())
 	c.card(req.GetCard())
 	c.separate(req)
+	c.timeLimit("time_limit", req.GetTimeLimit())
 }
 
 func (c *check) priority(priority int32) {

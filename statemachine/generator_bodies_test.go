@@ -38,13 +38,23 @@ var bodies = map[string]func(g *generator, c *logv1.Command){
 		client := g.name("client", 2)
 		c.Body = &logv1.Command_CancelRequest{CancelRequest: &logv1.CancelRequest{Client: client, Sequence: max(g.next[client], 3) + 1 - uint64(g.small(4))}}
 	},
+	"abandon_lease": func(g *generator, c *logv1.Command) {
+		c.Body = &logv1.Command_AbandonLease{AbandonLease: &logv1.AbandonLease{LeaseId: g.lease()}}
+	},
+	"extend_holds": func(g *generator, c *logv1.Command) {
+		c.Body = &logv1.Command_ExtendHolds{ExtendHolds: &logv1.ExtendHolds{Holds: []*logv1.HoldRef{g.ref()}}}
+	},
+	"extend_term": func(g *generator, c *logv1.Command) {
+		name := g.vote()
+		c.Body = &logv1.Command_ExtendTerm{ExtendTerm: &logv1.ExtendTerm{Name: name, Term: g.hold(name)}}
+	},
 	"expire_timers": func(g *generator, c *logv1.Command) {
 		c.Body = &logv1.Command_ExpireTimers{ExpireTimers: &logv1.ExpireTimers{Limit: g.small(4)}}
 	},
 	"acquire_mutex": func(g *generator, c *logv1.Command) {
 		c.Body = &logv1.Command_AcquireMutex{AcquireMutex: &logv1.AcquireMutex{
 			Name: g.mutex(), LeaseId: g.lease(), WaitMs: g.wait(), Reentrant: g.chance(), Separate: g.chance(),
-			LockDelayMs: int64(g.small(2)) * 700, Card: g.card()}}
+			LockDelayMs: int64(g.small(2)) * 700, TimeLimitMs: g.sometimes(9000), Card: g.card()}}
 	},
 	"release_mutex": func(g *generator, c *logv1.Command) {
 		name := g.mutex()
@@ -143,7 +153,7 @@ var bodies = map[string]func(g *generator, c *logv1.Command){
 	"acquire_locks": func(g *generator, c *logv1.Command) {
 		c.Body = &logv1.Command_AcquireLocks{AcquireLocks: &logv1.AcquireLocks{
 			Parts: g.parts(), LeaseId: g.lease(), Ask: uint64(1 + g.rng.IntN(9)), WaitMs: g.wait(),
-			LockDelayMs: int64(g.small(2)) * 700, Card: g.card(), Keeps: g.refs()}}
+			LockDelayMs: int64(g.small(2)) * 700, TimeLimitMs: g.sometimes(9000), Card: g.card(), Keeps: g.refs()}}
 	},
 	"release_locks": func(g *generator, c *logv1.Command) {
 		c.Body = &logv1.Command_ReleaseLocks{ReleaseLocks: &logv1.ReleaseLocks{Holds: append(g.refs(), g.ref())}}
@@ -162,7 +172,7 @@ var bodies = map[string]func(g *generator, c *logv1.Command){
 	},
 	"campaign": func(g *generator, c *logv1.Command) {
 		c.Body = &logv1.Command_Campaign{Campaign: &logv1.Campaign{
-			Name: g.vote(), LeaseId: g.lease(), Value: g.value(), Priority: g.small(3), WaitMs: g.wait(), Card: g.card()}}
+			Name: g.vote(), LeaseId: g.lease(), Value: g.value(), Priority: g.small(3), WaitMs: g.wait(), TimeLimitMs: g.sometimes(9000), Card: g.card()}}
 	},
 	"proclaim": func(g *generator, c *logv1.Command) {
 		name := g.vote()

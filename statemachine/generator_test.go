@@ -291,7 +291,7 @@ func (g *generator) txnOp(depth int) *logv1.TxnOp {
 // rare has the kinds that would remove the state that others build up.
 var rare = map[string]bool{
 	"claim_epoch": true, "drop_namespace": true, "compute_hash": true, "compact": true, "replace_node": true,
-	"revoke_lease": true, "break_mutex": true, "hand_over": true, "cancel_job": true, "bury_job": true,
+	"revoke_lease": true, "abandon_lease": true, "break_mutex": true, "hand_over": true, "cancel_job": true, "bury_job": true,
 }
 
 // command generates one command; kinds is the sorted keys of bodies.

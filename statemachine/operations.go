@@ -59,9 +59,11 @@ func (m *Machine) countLosses(events []*queryv1.Event) {
 				losses.Disconnected = 1
 			}
 		case *queryv1.Event_Lost:
-			switch expired, broken := recipes.LossCause(body.Lost); {
+			switch expired, limited, broken := recipes.LossCause(body.Lost); {
 			case expired:
 				losses.Expired[body.Lost.GetKind()] = 1
+			case limited:
+				losses.Limited[body.Lost.GetKind()] = 1
 			case broken:
 				losses.Broken[body.Lost.GetKind()] = 1
 			}

@@ -9,8 +9,8 @@ const GrantKinds = 6
 type Losses struct {
 	// Sessions counts those that expired, and Disconnected those among them that were disconnected.
 	Sessions, Disconnected int64
-	// Expired and Broken count grants by LostEvent.Kind.
-	Expired, Broken [GrantKinds]int64
+	// Expired, Limited (at a time limit) and Broken count grants by LostEvent.Kind.
+	Expired, Limited, Broken [GrantKinds]int64
 }
 
 // Plus returns the sum of two counts.
@@ -19,6 +19,7 @@ func (l Losses) Plus(other Losses) Losses {
 	l.Disconnected += other.Disconnected
 	for kind := range GrantKinds {
 		l.Expired[kind] += other.Expired[kind]
+		l.Limited[kind] += other.Limited[kind]
 		l.Broken[kind] += other.Broken[kind]
 	}
 	return l

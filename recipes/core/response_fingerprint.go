@@ -76,6 +76,10 @@ func (f *fingerprint) add(m any) {
 		for _, hold := range m.GetHolds() {
 			f.add(hold)
 		}
+	case *logv1.ExtendHolds:
+		for _, hold := range m.GetHolds() {
+			f.add(hold)
+		}
 	case *logv1.CancelJob:
 		f.common(m)
 		f.text('d', m.GetDedupId())

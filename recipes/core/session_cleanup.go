@@ -65,7 +65,8 @@ func beginCleanup(tx Tx, end SessionEnd) int64 {
 // arms the timer of the next step, or removes the mark after the last one.
 func cleanUp(tx Tx, leaseID int64) (released int64) {
 	end, _ := endingOf(tx, leaseID)
-	for _, entry := range nextCleanupStep(tx, leaseID) {
+	entries, _ := ownedStep(tx, leaseID, func(*OwnedType) bool { return true })
+	for _, entry := range entries {
 		if release(tx, entry, end) {
 			released++
 		}
@@ -78,10 +79,13 @@ func cleanUp(tx Tx, leaseID int64) (released int64) {
 	return released
 }
 
-// nextCleanupStep returns the entries of a session's list that the next step releases.
-func nextCleanupStep(r Reader, leaseID int64) (entries [][]byte) {
+// ownedStep returns the entries of a session's list that one step releases, and whether they fill that step.
+func ownedStep(r Reader, leaseID int64, include func(*OwnedType) bool) (entries [][]byte, full bool) {
 	work := 0
 	for _, kind := range r.Recipes().CleanupOrder {
+		if !include(r.Recipes().owned[kind]) {
+			continue
+		}
 		prefix := OwnedKey(r, leaseID, kind, nil)
 		r.Scan(prefix, keys.After(prefix), func(key, _ []byte) bool {
 			entry := key[len(prefix)-1:]
@@ -89,13 +93,13 @@ func nextCleanupStep(r Reader, leaseID int64) (entries [][]byte) {
 			return work < stepWork
 		})
 		if work >= stepWork {
-			break
+			return entries, true
 		}
 	}
-	return entries
+	return entries, false
 }
 
-// release ends one owned item of a session that is ending. It returns false if the end of another
+// release ends one owned item of a session that is ending or abandoned. It returns false if the end of another
 // item has removed it already.
 func release(tx Tx, entry []byte, end SessionEnd) bool {
 	p := ReadOwnedItem(tx, entry)

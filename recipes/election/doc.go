@@ -20,7 +20,8 @@
 //
 //   - There is at most one leader. Its term is the revision of the commit that elected it, so terms only rise and are
 //     fencing tokens.
-//   - Only the leader, an administrator or the end of the session ends a term. A candidate never does, whatever its priority.
+//   - Only the leader, an administrator, a time limit (time_limit.go) or the end of the session ends a term. A candidate
+//     never does, whatever its priority.
 //   - Unless a handover is pending, an election with a live candidate has a leader: the commit that ends a term begins
 //     the next (queue.go).
 //

@@ -8,7 +8,7 @@ import (
 
 // Campaign wins an election without a leader, or joins its candidates, who are served
 // by priority and then in order of arrival. A term ends with its leader's resignation,
-// a hand-over or the end of the leader's session, but never because of a candidate,
+// a hand-over, its time limit or the end of the leader's session, but never because of a candidate,
 // whatever its priority.
 func Campaign(tx core.Tx, cmd *logv1.Campaign) (*logv1.CampaignResult, *logv1.Refusal) {
 	name, leaseID := cmd.GetName(), cmd.GetLeaseId()
@@ -27,6 +27,8 @@ func Campaign(tx core.Tx, cmd *logv1.Campaign) (*logv1.CampaignResult, *logv1.Re
 		LeaseId: leaseID,
 		Value:   cmd.GetValue(),
 		Card:    core.SessionCard(tx, leaseID, cmd.GetCard()),
+
+		TimeLimitMs: cmd.GetTimeLimitMs(),
 	}
 	switch {
 	case e.Pending != nil && cmd.GetWaitMs() == 0:
@@ -39,7 +41,7 @@ func Campaign(tx core.Tx, cmd *logv1.Campaign) (*logv1.CampaignResult, *logv1.Re
 		beginTerm(tx, name, e, &candidate{Priority: cmd.GetPriority(), Waiter: who})
 		saveElection(tx, name, e)
 		emitElection(tx, name, e)
-		return &logv1.CampaignResult{Term: e.Term}, nil
+		return &logv1.CampaignResult{Term: e.Term, TimeLimitMs: cmd.GetTimeLimitMs()}, nil
 	case cmd.GetWaitMs() == 0:
 		return nil, &logv1.Refusal{
 			Reason:       logv1.Reason_REASON_HELD,
@@ -53,7 +55,7 @@ func Campaign(tx core.Tx, cmd *logv1.Campaign) (*logv1.CampaignResult, *logv1.Re
 		c := candidates.Join(tx, name, cmd.GetPriority(), who)
 		e.Waiting++
 		saveElection(tx, name, e)
-		return &logv1.CampaignResult{Ticket: c.Ticket, Position: candidatePosition(tx, name, e, c)}, nil
+		return &logv1.CampaignResult{Ticket: c.Ticket, Position: candidatePosition(tx, name, e, c), TimeLimitMs: cmd.GetTimeLimitMs()}, nil
 	}
 }
 

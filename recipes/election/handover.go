@@ -31,8 +31,16 @@ func HandOver(tx core.Tx, cmd *logv1.HandOver) (*logv1.HandOverResult, *logv1.Re
 	}
 
 	ended := e.Term
+	depose(tx, e, cmd, false, next)
+	return &logv1.HandOverResult{EndedTerm: ended, NextTerm: e.Term}, nil
+}
+
+// depose ends a term by force, and records that. next is the chosen candidate, or nil.
+func depose(tx core.Tx, e *storagev1.ElectionRecord, cmd *logv1.HandOver, timedOut bool, next *candidate) {
+	name := cmd.GetName()
+	e.HandOverTimedOut = timedOut
 	recordHandOver(tx, name, e, cmd)
-	emitLostTerm(tx, name, e, "handed over", cmd.GetReason(), cmd.GetActor())
+	emitLostTerm(tx, name, e, handOverCause(e), cmd.GetReason(), cmd.GetActor())
 	switch {
 	case core.AwaitsRelease(tx, e.LeaseId, cmd.GetNow()):
 		e.Pending = &storagev1.PendingHandOver{LeaseId: e.LeaseId, Term: e.Term, UntilMs: int64(core.Later(tx, core.StopTime(tx, e.LeaseId)))}
@@ -46,7 +54,14 @@ func HandOver(tx core.Tx, cmd *logv1.HandOver) (*logv1.HandOverResult, *logv1.Re
 		next = firstCandidate(tx, name, e)
 	}
 	endTerm(tx, name, e, next)
-	return &logv1.HandOverResult{EndedTerm: ended, NextTerm: e.Term}, nil
+}
+
+// handOverCause returns the cause of the loss of a term by the last handover.
+func handOverCause(e *storagev1.ElectionRecord) string {
+	if e.HandOverTimedOut {
+		return core.CauseTimeLimit
+	}
+	return "handed over"
 }
 
 // chosenCandidate returns the candidate that a handover names, or nil if it names none.
@@ -153,6 +168,6 @@ func forgetHandOver(tx core.Tx, name string, due core.Clock) {
 	if e.HandOverForgetMs == 0 || core.Clock(e.HandOverForgetMs) != due {
 		return
 	}
-	e.HandOverReason, e.HandOverActor, e.HandOverForgetMs = "", "", 0
+	e.HandOverReason, e.HandOverActor, e.HandOverTimedOut, e.HandOverForgetMs = "", "", false, 0
 	saveElection(tx, name, e)
 }

@@ -55,13 +55,14 @@ func ListElections(r core.Reader, q *queryv1.ListElections) (*queryv1.ListElecti
 
 func electionInfo(r core.Reader, name string, e *storagev1.ElectionRecord) *queryv1.ElectionInfo {
 	return &queryv1.ElectionInfo{
-		DelayedForMs:       max(0, e.GetPending().GetUntilMs()-int64(r.Clock())),
-		Name:               name,
-		Leader:             leaderOf(r, e),
-		Waiting:            e.Waiting,
-		LastHandOverReason: e.HandOverReason,
-		LastHandOverActor:  e.HandOverActor,
-		LastHandOverUser:   handOverUser(e),
+		DelayedForMs:         max(0, e.GetPending().GetUntilMs()-int64(r.Clock())),
+		Name:                 name,
+		Leader:               leaderOf(r, e),
+		Waiting:              e.Waiting,
+		LastHandOverReason:   e.HandOverReason,
+		LastHandOverActor:    e.HandOverActor,
+		LastHandOverUser:     handOverUser(e),
+		LastHandOverTimedOut: e.HandOverTimedOut,
 	}
 }
 
@@ -86,6 +87,8 @@ func leaderOf(r core.Reader, e *storagev1.ElectionRecord) *queryv1.Leader {
 		ExpiresInMs: core.ExpiresIn(r, e.LeaseId),
 		Priority:    e.Priority,
 		Revision:    e.ChangedRevision,
+		TimeLimitMs: e.TimeLimit.GetLimitMs(),
+		TimeLeftMs:  core.TimeLeft(r, e.TimeLimit),
 	}
 }
 

@@ -72,6 +72,7 @@ func beginTerm(tx core.Tx, name string, e *storagev1.ElectionRecord, c *candidat
 	e.Priority = c.Priority
 	e.Ticket = c.Ticket
 	e.ChangedRevision = e.Term
+	e.TimeLimit = core.StartLimit(tx, c.Waiter.TimeLimitMs, timerTermLimit, core.NameColumn(name))
 	core.Own(tx, e.LeaseId, ownedTerm, core.NameColumn(name))
 }
 
@@ -79,6 +80,8 @@ func beginTerm(tx core.Tx, name string, e *storagev1.ElectionRecord, c *candidat
 // (promise R1).
 func endTerm(tx core.Tx, name string, e *storagev1.ElectionRecord, next *candidate) {
 	e.ChangedRevision = int64(tx.NextRevision())
+	core.StopLimit(tx, e.TimeLimit, timerTermLimit, core.NameColumn(name))
+	e.TimeLimit = nil
 	core.Disown(tx, e.LeaseId, ownedTerm, core.NameColumn(name))
 	core.RetireTicket(tx, e.Ticket)
 	e.LeaseId, e.Term, e.Value, e.Card, e.Priority, e.Ticket = 0, 0, nil, nil, 0, 0

@@ -18,6 +18,7 @@ const (
 	timerCampaignWait core.TimerKind = 3  // name, ticket i64: the bound of a candidacy passes
 	timerHandOver     core.TimerKind = 11 // name: the record of a handover is removed
 	timerNextTerm     core.TimerKind = 14 // name: a handover stops waiting for the former leader
+	timerTermLimit    core.TimerKind = 17 // name: the time limit of a term passes
 )
 
 const thing = logv1.Thing_THING_ELECTION
@@ -32,6 +33,7 @@ var Recipe = &core.Recipe{
 	Timers: []core.TimerType{
 		{Kind: timerCampaignWait, Fire: core.TimeOut(dropCandidate)},
 		{Kind: timerHandOver, Fire: core.ByName(forgetHandOver)},
+		{Kind: timerTermLimit, Fire: core.ByName(endAtLimit)},
 		{Kind: timerNextTerm, Fire: core.ByName(func(tx core.Tx, name string, _ core.Clock) { finishHandOver(tx, name, loadElection(tx, name)) })},
 	},
 	Grants: thing, HeldToken: heldToken, ExplainLoss: explainLoss, Guard: guard,
@@ -47,7 +49,7 @@ func heldToken(r core.Reader, leaseID int64, g *queryv1.Grant) int64 {
 
 func explainLoss(r core.Reader, lost *queryv1.LostGrant, _ int64) {
 	if e := loadElection(r, lost.Grant.GetName()); e.HandOverForgetMs != 0 {
-		lost.Cause, lost.Reason, lost.Actor, lost.User = "handed over", e.HandOverReason, e.HandOverActor, handOverUser(e)
+		lost.Cause, lost.Reason, lost.Actor, lost.User = handOverCause(e), e.HandOverReason, e.HandOverActor, handOverUser(e)
 	}
 }
 

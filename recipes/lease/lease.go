@@ -87,3 +87,13 @@ func RevokeLease(tx core.Tx, cmd *logv1.RevokeLease) (*logv1.RevokeLeaseResult, 
 	})
 	return &logv1.RevokeLeaseResult{Released: released}, nil
 }
+
+// AbandonLease ends the holds, terms and partitions of a session that its client has lost, so that nobody waits for
+// its expiry (promise R14). Its instances, claims and keys stay, because nobody gains from their early end.
+func AbandonLease(tx core.Tx, cmd *logv1.AbandonLease) (*logv1.AbandonLeaseResult, *logv1.Refusal) {
+	if refusal := core.CheckSession(tx, cmd.GetLeaseId()); refusal != nil {
+		return nil, refusal
+	}
+	more := core.Abandon(tx, cmd.GetLeaseId(), logv1.Thing_THING_MUTEX, logv1.Thing_THING_ELECTION, logv1.Thing_THING_PARTITION)
+	return &logv1.AbandonLeaseResult{More: more}, nil
+}

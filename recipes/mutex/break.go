@@ -34,7 +34,7 @@ func BreakMutex(tx core.Tx, cmd *logv1.BreakMutex) (*logv1.BreakMutexResult, *lo
 		return &logv1.BreakMutexResult{NextToken: m.Token}, nil
 	}
 	if mutexIsFree(m) && m.DelayedUntilMs != 0 && cmd.GetToken() == 0 {
-		recordBreak(tx, name, m, cmd, m.Token, m.Card)
+		recordBreak(tx, name, m, breakBy(tx, cmd), m.Token, m.Card)
 		endDelay(tx, name, m)
 		return &logv1.BreakMutexResult{NextToken: m.Token}, nil
 	}
@@ -47,13 +47,40 @@ func BreakMutex(tx core.Tx, cmd *logv1.BreakMutex) (*logv1.BreakMutexResult, *lo
 	}
 
 	victim := m.Card
-	recordBreak(tx, name, m, cmd, m.Token, m.Card)
-	emitLostMutex(tx, name, mutexHold(tx, m), "broken", cmd.GetReason(), cmd.GetActor())
-	if core.AwaitsRelease(tx, m.LeaseId, cmd.GetNow()) {
+	breakHold(tx, name, m, breakBy(tx, cmd), cmd.GetNow())
+	return &logv1.BreakMutexResult{BrokenToken: token, Holder: victim, NextToken: m.Token}, nil
+}
+
+// breakBy returns who breaks a mutex, and why.
+func breakBy(r core.Reader, cmd *logv1.BreakMutex) *logv1.MutexBreak {
+	return &logv1.MutexBreak{Actor: cmd.GetActor(), User: r.Caller().Name, Reason: cmd.GetReason()}
+}
+
+// causeOf returns the cause of the loss of a broken hold.
+func causeOf(why *logv1.MutexBreak) string {
+	if why.GetTimedOut() {
+		return core.CauseTimeLimit
+	}
+	return "broken"
+}
+
+// breakHold ends an exclusive hold by force, and records that.
+func breakHold(tx core.Tx, name string, m *storagev1.MutexRecord, why *logv1.MutexBreak, now bool) {
+	recordBreak(tx, name, m, why, m.Token, m.Card)
+	emitLostMutex(tx, name, mutexHold(tx, m), causeOf(why), why.GetReason(), why.GetActor())
+	if core.AwaitsRelease(tx, m.LeaseId, now) {
 		delayHold(tx, name, m)
 	}
 	endHold(tx, name, m, false)
-	return &logv1.BreakMutexResult{BrokenToken: token, Holder: victim, NextToken: m.Token}, nil
+}
+
+// breakShare ends a share by force. The caller records that, saves the mutex and hands it on.
+func breakShare(tx core.Tx, name string, m *storagev1.MutexRecord, slot uint32, share *storagev1.MutexShareRecord, why *logv1.MutexBreak, now bool) {
+	emitLostMutex(tx, name, shareHold(tx, slot, share), causeOf(why), why.GetReason(), why.GetActor())
+	if core.AwaitsRelease(tx, share.LeaseId, now) {
+		delayShare(tx, name, slot, share)
+	}
+	freeShare(tx, name, m, slot, share, false)
 }
 
 // breakShares takes a mutex from all its sharers, or from the sharers with a token and a slot.
@@ -78,18 +105,15 @@ func breakShares(tx core.Tx, cmd *logv1.BreakMutex, m *storagev1.MutexRecord) (*
 	if len(shares) == 0 {
 		return nil, core.Refuse(logv1.Reason_REASON_NOT_HELD, "nobody shares the mutex with that token and slot")
 	}
-	recordBreak(tx, name, m, cmd, shares[0].Token, shares[0].Card)
+	why := breakBy(tx, cmd)
+	recordBreak(tx, name, m, why, shares[0].Token, shares[0].Card)
 	result.BrokenToken, result.Holder = shares[0].Token, shares[0].Card
 	for i, share := range shares {
 		if share.LeaseId == 0 {
 			stopShareDelay(tx, name, m, slots[i], share)
 			continue
 		}
-		emitLostMutex(tx, name, shareHold(tx, slots[i], share), "broken", cmd.GetReason(), cmd.GetActor())
-		if core.AwaitsRelease(tx, share.LeaseId, cmd.GetNow()) {
-			delayShare(tx, name, slots[i], share)
-		}
-		freeShare(tx, name, m, slots[i], share, false)
+		breakShare(tx, name, m, slots[i], share, why, cmd.GetNow())
 	}
 	grantToWaiters(tx, grantAndSave(tx, name, m)...)
 	return result, nil
@@ -101,18 +125,12 @@ func stillStopping() *logv1.Refusal {
 }
 
 // recordBreak keeps who broke a mutex, why, and from whom (promise R6).
-func recordBreak(tx core.Tx, name string, m *storagev1.MutexRecord, cmd *logv1.BreakMutex, token int64, victim *logv1.Card) {
+func recordBreak(tx core.Tx, name string, m *storagev1.MutexRecord, why *logv1.MutexBreak, token int64, victim *logv1.Card) {
 	if m.LastBreak != nil {
 		core.ClearTimer(tx, core.Clock(m.BreakForgetMs), timerMutexBreak, core.NameColumn(name))
 	}
-	m.LastBreak = &logv1.MutexBreak{
-		Token:  token,
-		Actor:  cmd.GetActor(),
-		User:   tx.Caller().Name,
-		Reason: cmd.GetReason(),
-		AtMs:   tx.WallMS(),
-		Holder: victim,
-	}
+	why.Token, why.AtMs, why.Holder = token, tx.WallMS(), victim
+	m.LastBreak = why
 	m.BreakForgetMs = int64(tx.Clock() + breakMemory)
 	core.SetTimer(tx, core.Clock(m.BreakForgetMs), timerMutexBreak, core.NameColumn(name))
 }

@@ -80,6 +80,7 @@ func shareAgain(tx core.Tx, name string, m *storagev1.MutexRecord, slot uint32, 
 	tx.NextRevision()
 	upgradable := m.Upgradable != 0
 	share.LeaseId, share.Card, share.LockDelayMs, share.Ticket, share.Ask = m.LeaseId, m.Card, m.LockDelayMs, m.Ticket, m.Ask
+	share.TimeLimit = moveLimit(tx, m.TimeLimit, name, 0, slot)
 	core.Disown(tx, m.LeaseId, ownedMutex, core.NameColumn(name))
 	if clearHold(m); upgradable {
 		m.Upgradable = slot + 1

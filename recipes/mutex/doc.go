@@ -50,5 +50,5 @@
 //
 // A holder may still be running when it loses its hold. After an expiry, a lock-delay keeps the mutex free for its
 // requests in flight (release.go). After a break, the next holder also waits for the release, or one TTL (break.go).
-// report.go has the events and rejections, and query.go the queries.
+// A time limit ends a hold by such a break (time_limit.go). report.go has the events and rejections, and query.go the queries.
 package mutex

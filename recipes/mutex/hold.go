@@ -23,6 +23,7 @@ func holdMutex(tx core.Tx, name string, m *storagev1.MutexRecord, waiter *storag
 	m.LockDelayMs = waiter.LockDelayMs
 	m.Ticket = ticket
 	m.Ask = waiter.Ask
+	m.TimeLimit = startLimit(tx, waiter.TimeLimitMs, name, 0)
 	core.Own(tx, m.LeaseId, ownedMutex, core.NameColumn(name))
 }
 
@@ -33,6 +34,7 @@ func freeHold(tx core.Tx, name string, m *storagev1.MutexRecord, clean bool) {
 	emitEnded(tx, &queryv1.EndedHold{Name: name, Token: m.Token, LeaseId: m.LeaseId, Card: m.Card, Contended: m.Waiting > 0})
 	core.Disown(tx, m.LeaseId, ownedMutex, core.NameColumn(name))
 	core.RetireTicket(tx, m.Ticket)
+	stopLimit(tx, m.TimeLimit, name, 0)
 	clearHold(m)
 	if !clean && delay > 0 {
 		m.DelayedUntilMs = int64(core.Later(tx, delay))
@@ -43,6 +45,7 @@ func freeHold(tx core.Tx, name string, m *storagev1.MutexRecord, clean bool) {
 func clearHold(m *storagev1.MutexRecord) {
 	m.LeaseId, m.Token, m.Count, m.Card, m.LockDelayMs, m.Ticket, m.Ask = 0, 0, 0, nil, 0, 0, 0
 	m.Upgradable = 0
+	m.TimeLimit = nil
 }
 
 // stopDelay disarms a mutex's delay, whether it is a lock-delay or a reservation.
@@ -102,6 +105,7 @@ func takeShare(tx core.Tx, part *logv1.LockPart, m *storagev1.MutexRecord, w *st
 		LockDelayMs: w.LockDelayMs,
 		Ticket:      ticket,
 		Ask:         w.Ask,
+		TimeLimit:   startLimit(tx, w.TimeLimitMs, name, slot),
 	}
 	if part.GetUpgradable() {
 		m.Upgradable = slot + 1
@@ -125,6 +129,7 @@ func freeShare(tx core.Tx, name string, m *storagev1.MutexRecord, slot uint32, s
 	emitEnded(tx, &queryv1.EndedHold{Name: name, Token: share.Token, Slot: slot, LeaseId: share.LeaseId, Card: share.Card, Contended: m.Waiting > 0})
 	core.Disown(tx, share.LeaseId, ownedShare, askColumns(name, share.Ask, int64(slot)))
 	core.RetireTicket(tx, share.Ticket)
+	stopLimit(tx, share.TimeLimit, name, slot)
 	if m.Upgradable == slot+1 && m.Upgrade != 0 {
 		wait := mutexWaiters.Drop(tx, name, m.Upgrade, logv1.TicketOutcome_TICKET_OUTCOME_CANCELED, "the hold has ended")
 		forgetKeeps(tx, wait)
@@ -171,6 +176,7 @@ func makeExclusive(tx core.Tx, name string, m *storagev1.MutexRecord, slot uint3
 	holdMutex(tx, name, m, &storagev1.MutexWaiterRecord{
 		LeaseId: share.LeaseId, Card: share.Card, LockDelayMs: share.LockDelayMs, Ask: share.Ask,
 	}, ticket)
+	m.TimeLimit = moveLimit(tx, share.TimeLimit, name, slot, 0)
 	if upgradable {
 		m.Upgradable = 1
 	}

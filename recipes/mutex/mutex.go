@@ -22,10 +22,10 @@ func AcquireMutex(tx core.Tx, cmd *logv1.AcquireMutex) (*logv1.AcquireMutexResul
 	if cmd.GetSeparate() {
 		inside := func(hold *logv1.HoldRef) bool { return hold.GetName() == name && hold.GetToken() == m.Token }
 		if cmd.GetReentrant() && m.LeaseId == leaseID && slices.ContainsFunc(cmd.GetKeeps(), inside) {
-			return reenterMutex(tx, name, m, true)
+			return reenterMutex(tx, m, cmd)
 		}
 	} else if m.LeaseId == leaseID {
-		return reenterMutex(tx, name, m, cmd.GetReentrant())
+		return reenterMutex(tx, m, cmd)
 	} else if ticket := mutexWaiters.TicketOf(tx, name, leaseID); ticket != 0 {
 		return nil, &logv1.Refusal{
 			Reason: logv1.Reason_REASON_ALREADY_WAITING,
@@ -39,13 +39,14 @@ func AcquireMutex(tx core.Tx, cmd *logv1.AcquireMutex) (*logv1.AcquireMutexResul
 		Card:        core.SessionCard(tx, leaseID, cmd.GetCard()),
 		LockDelayMs: cmd.GetLockDelayMs(),
 		Separate:    cmd.GetSeparate(),
+		TimeLimitMs: cmd.GetTimeLimitMs(),
 	}
 	switch {
 	case mayHave(tx, name, m, waiter, core.NewestTicket):
 		holdMutex(tx, name, m, waiter, 0)
 		saveMutex(tx, name, m)
 		emitMutex(tx, name, m)
-		return &logv1.AcquireMutexResult{Token: m.Token, Count: m.Count}, nil
+		return &logv1.AcquireMutexResult{Token: m.Token, Count: m.Count, TimeLimitMs: cmd.GetTimeLimitMs()}, nil
 	case cmd.GetWaitMs() == 0:
 		return nil, mutexIsTaken(tx, name, m)
 	}
@@ -54,21 +55,24 @@ func AcquireMutex(tx core.Tx, cmd *logv1.AcquireMutex) (*logv1.AcquireMutexResul
 	if refusal != nil {
 		return nil, refusal
 	}
-	return &logv1.AcquireMutexResult{Ticket: ticket, Position: m.Waiting}, nil
+	return &logv1.AcquireMutexResult{Ticket: ticket, Position: m.Waiting, TimeLimitMs: cmd.GetTimeLimitMs()}, nil
 }
 
 // reenterMutex answers a session that already holds the mutex.
-func reenterMutex(tx core.Tx, name string, m *storagev1.MutexRecord, counted bool) (*logv1.AcquireMutexResult, *logv1.Refusal) {
-	if !counted {
+func reenterMutex(tx core.Tx, m *storagev1.MutexRecord, cmd *logv1.AcquireMutex) (*logv1.AcquireMutexResult, *logv1.Refusal) {
+	if !cmd.GetReentrant() {
 		return nil, &logv1.Refusal{
 			Reason: logv1.Reason_REASON_ALREADY_HELD,
 			Detail: "this session holds the mutex already",
 			Token:  m.Token,
 		}
 	}
+	if limit := cmd.GetTimeLimitMs(); limit != 0 && limit != m.TimeLimit.GetLimitMs() {
+		return nil, core.Refuse(logv1.Reason_REASON_INVALID_ARGUMENT, "a re-entry cannot change the time limit of its hold")
+	}
 	m.Count++
-	saveMutex(tx, name, m)
-	return &logv1.AcquireMutexResult{Token: m.Token, Count: m.Count}, nil
+	saveMutex(tx, cmd.GetName(), m)
+	return &logv1.AcquireMutexResult{Token: m.Token, Count: m.Count, TimeLimitMs: cmd.GetTimeLimitMs()}, nil
 }
 
 // AcquireLocks takes several mutexes, or parts of them, in one commit, or waits in the queue of
@@ -92,6 +96,7 @@ func AcquireLocks(tx core.Tx, cmd *logv1.AcquireLocks) (*logv1.AcquireLocksResul
 		Ask:         cmd.GetAsk(),
 		Keeps:       ownHolds(tx, cmd.GetKeeps()),
 		Separate:    cmd.GetSeparate(),
+		TimeLimitMs: cmd.GetTimeLimitMs(),
 	}
 	busy := busyPart(tx, w, core.NewestTicket, "")
 	if busy == "" {
@@ -103,7 +108,7 @@ func AcquireLocks(tx core.Tx, cmd *logv1.AcquireLocks) (*logv1.AcquireLocksResul
 			emitMutex(tx, at, m)
 		}
 		grantToWaiters(tx, more...)
-		return &logv1.AcquireLocksResult{Token: int64(tx.NextRevision()), Slots: slots}, nil
+		return &logv1.AcquireLocksResult{Token: int64(tx.NextRevision()), Slots: slots, TimeLimitMs: cmd.GetTimeLimitMs()}, nil
 	}
 	m := loadMutex(tx, busy)
 	if cmd.GetWaitMs() == 0 {
@@ -113,7 +118,7 @@ func AcquireLocks(tx core.Tx, cmd *logv1.AcquireLocks) (*logv1.AcquireLocksResul
 	if refusal != nil {
 		return nil, refusal
 	}
-	return &logv1.AcquireLocksResult{Ticket: ticket, Position: m.Waiting}, nil
+	return &logv1.AcquireLocksResult{Ticket: ticket, Position: m.Waiting, TimeLimitMs: cmd.GetTimeLimitMs()}, nil
 }
 
 // checkParts refuses a request that can never be granted.

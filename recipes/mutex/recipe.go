@@ -25,6 +25,7 @@ const (
 	timerMutexWait  core.TimerKind = 2  // name, ticket i64: the bound of a wait passes
 	timerMutexBreak core.TimerKind = 10 // name: the record of a break is removed
 	timerShareDelay core.TimerKind = 12 // name, slot u32: the lock-delay of a share ends
+	timerHoldLimit  core.TimerKind = 16 // name, slot u32: the time limit of a hold passes
 )
 
 const thing = logv1.Thing_THING_MUTEX
@@ -43,6 +44,7 @@ var Recipe = &core.Recipe{
 		{Kind: timerMutexDelay, Fire: countingGrants(endLockDelay)},
 		{Kind: timerShareDelay, Fire: countingGrants(endShareDelay)},
 		{Kind: timerMutexWait, Fire: countingGrants(func(tx core.Tx, timer core.DueTimer) { core.TimeOut(dropMutexWaiter)(tx, timer) })},
+		{Kind: timerHoldLimit, Fire: countingGrants(breakAtLimit)},
 		{Kind: timerMutexBreak, Fire: core.ByName(forgetBreak)},
 	},
 	Grants: thing, HeldToken: heldToken, ExplainLoss: explainLoss, Guard: guard,
@@ -75,7 +77,7 @@ func heldToken(r core.Reader, leaseID int64, g *queryv1.Grant) int64 {
 
 func explainLoss(r core.Reader, lost *queryv1.LostGrant, _ int64) {
 	if b := loadMutex(r, lost.Grant.GetName()).LastBreak; b != nil && b.GetToken() == lost.Grant.GetToken() {
-		lost.Cause, lost.Reason, lost.Actor, lost.User = "broken", b.GetReason(), b.GetActor(), b.GetUser()
+		lost.Cause, lost.Reason, lost.Actor, lost.User = causeOf(b), b.GetReason(), b.GetActor(), b.GetUser()
 	}
 }
 

@@ -60,6 +60,16 @@ func shareKey(r core.Reader, name string, slot uint32) []byte {
 
 func shareColumns(name string, slot uint32) []byte { return keys.U32(core.NameColumn(name), slot) }
 
+// readShareColumns decodes shareColumns.
+func readShareColumns(columns []byte) (name string, slot uint32) {
+	name, rest, err := keys.ReadName(columns)
+	slot, _, err2 := keys.ReadU32(rest)
+	if err != nil || err2 != nil {
+		panic(fmt.Sprintf("recipes: timer columns %x are not those of a share", columns))
+	}
+	return name, slot
+}
+
 func brokenShareColumns(name string, slot uint32) []byte { return askColumns(name, 0, int64(slot)) }
 
 // loadShare returns a share, nil if the slot is free.

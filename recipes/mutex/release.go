@@ -201,11 +201,7 @@ func endLockDelay(tx core.Tx, timer core.DueTimer) {
 
 // endShareDelay frees the slot of a lost share after its lock-delay.
 func endShareDelay(tx core.Tx, timer core.DueTimer) {
-	name, rest, err := keys.ReadName(timer.Columns)
-	slot, _, err2 := keys.ReadU32(rest)
-	if err != nil || err2 != nil {
-		panic(fmt.Sprintf("recipes: timer columns %x are not those of a share", timer.Columns))
-	}
+	name, slot := readShareColumns(timer.Columns)
 	share := loadShare(tx, name, slot)
 	if share.GetDelayedUntilMs() == 0 || core.Clock(share.GetDelayedUntilMs()) > tx.Clock() {
 		return

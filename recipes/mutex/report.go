@@ -21,6 +21,8 @@ func mutexHold(r core.Reader, m *storagev1.MutexRecord) *queryv1.MutexHold {
 		Card:        m.Card,
 		ExpiresInMs: core.ExpiresIn(r, m.LeaseId),
 		LockDelayMs: m.LockDelayMs,
+		TimeLimitMs: m.TimeLimit.GetLimitMs(),
+		TimeLeftMs:  core.TimeLeft(r, m.TimeLimit),
 	}
 }
 
@@ -33,6 +35,8 @@ func shareHold(r core.Reader, slot uint32, share *storagev1.MutexShareRecord) *q
 		LockDelayMs: share.LockDelayMs,
 		Units:       share.Units,
 		Slot:        slot,
+		TimeLimitMs: share.TimeLimit.GetLimitMs(),
+		TimeLeftMs:  core.TimeLeft(r, share.TimeLimit),
 	}
 	if share.LeaseId == 0 {
 		hold.DelayedForMs = max(1, share.DelayedUntilMs-int64(r.Clock()))

@@ -26,13 +26,17 @@ func (u *user) outsider(namespace uint32) bool {
 	})
 }
 
-// keptSession returns the session that a command renews or revokes, if it does.
+// keptSession returns the session that a command renews, revokes or abandons, if it does.
 func keptSession(cmd *logv1.Command) (leaseID int64, ok bool) {
-	renew, revoke := cmd.GetRenewLease(), cmd.GetRevokeLease()
-	if renew != nil {
-		return renew.GetLeaseId(), true
+	switch body := cmd.GetBody().(type) {
+	case *logv1.Command_RenewLease:
+		return body.RenewLease.GetLeaseId(), true
+	case *logv1.Command_RevokeLease:
+		return body.RevokeLease.GetLeaseId(), true
+	case *logv1.Command_AbandonLease:
+		return body.AbandonLease.GetLeaseId(), true
 	}
-	return revoke.GetLeaseId(), revoke != nil
+	return 0, false
 }
 
 // checkOutsider rejects an outsider's command for a session that is not its own.

@@ -83,6 +83,8 @@ var (
 	RevokeLease        = Procedure[*conclavev1.RevokeLeaseRequest, *conclavev1.RevokeLeaseResponse]{conclavev1.Procedure_PROCEDURE_LEASE_REVOKE_LEASE, conclavev1connect.LeaseServiceRevokeLeaseProcedure}
 	RenewLease         = Procedure[*conclavev1.RenewLeaseRequest, *conclavev1.RenewLeaseResponse]{conclavev1.Procedure_PROCEDURE_LEASE_RENEW_LEASE, conclavev1connect.LeaseServiceRenewLeaseProcedure}
 	CancelRequest      = Procedure[*conclavev1.CancelRequestRequest, *conclavev1.CancelRequestResponse]{conclavev1.Procedure_PROCEDURE_LEASE_CANCEL_REQUEST, conclavev1connect.LeaseServiceCancelRequestProcedure}
+	ExtendTimeLimit    = Procedure[*conclavev1.ExtendTimeLimitRequest, *conclavev1.ExtendTimeLimitResponse]{conclavev1.Procedure_PROCEDURE_LEASE_EXTEND_TIME_LIMIT, conclavev1connect.LeaseServiceExtendTimeLimitProcedure}
+	AbandonLease       = Procedure[*conclavev1.AbandonLeaseRequest, *conclavev1.AbandonLeaseResponse]{conclavev1.Procedure_PROCEDURE_LEASE_ABANDON_LEASE, conclavev1connect.LeaseServiceAbandonLeaseProcedure}
 	GetLease           = Procedure[*conclavev1.GetLeaseRequest, *conclavev1.GetLeaseResponse]{conclavev1.Procedure_PROCEDURE_LEASE_GET_LEASE, conclavev1connect.LeaseServiceGetLeaseProcedure}
 	ListLeases         = Procedure[*conclavev1.ListLeasesRequest, *conclavev1.ListLeasesResponse]{conclavev1.Procedure_PROCEDURE_LEASE_LIST_LEASES, conclavev1connect.LeaseServiceListLeasesProcedure}
 	PrepareSnapshot    = Procedure[*conclavev1.PrepareSnapshotRequest, *conclavev1.PrepareSnapshotResponse]{conclavev1.Procedure_PROCEDURE_MIGRATION_PREPARE_SNAPSHOT, conclavev1connect.MigrationServicePrepareSnapshotProcedure}

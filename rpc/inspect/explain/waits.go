@@ -22,6 +22,10 @@ func (e *Explainer) mutex() {
 	}
 	e.out.Graph, e.out.Revision = waitGraph(g), g.Revision
 	m := g.Locks[0].MutexInfo
+	if b := m.GetLastBreak(); b.GetTimedOut() {
+		defer e.say(0, "{} lost mutex {} at {} by its time limit: {}",
+			b.GetHolder(), translate.ResourceRef(logv1.Thing_THING_MUTEX, e.name), sentence.Time(b.GetAtMs()), b.GetReason())
+	}
 	if m.GetHold() == nil && m.GetWaiting() == 0 && m.GetDelayedForMs() == 0 {
 		return
 	}
@@ -86,6 +90,7 @@ func (e *Explainer) holders(depth int, m *queryv1.MutexInfo) {
 		}
 		e.say(depth, "mutex {} is held by {} since {}, and expires in {} unless renewed",
 			ref, hold.GetCard(), began(hold.GetCard()), sentence.Millis(max(0, hold.GetExpiresInMs())))
+		e.timeLimit(depth+1, hold.GetTimeLimitMs(), hold.GetTimeLeftMs())
 		e.waits(depth+1, hold.GetLeaseId(), hold.GetCard(), hold.GetWaitsFor())
 	}
 	switch {
@@ -180,6 +185,10 @@ func (e *Explainer) getElection(name string) *queryv1.ElectionInfo {
 
 func (e *Explainer) election() {
 	info := e.getElection(e.name)
+	if info.GetLastHandOverTimedOut() {
+		defer e.say(0, "an earlier term of election {} ended by its time limit: {}",
+			translate.ResourceRef(logv1.Thing_THING_ELECTION, e.name), info.GetLastHandOverReason())
+	}
 	if info.GetLeader() == nil && info.GetWaiting() == 0 {
 		return
 	}
@@ -205,5 +214,13 @@ func (e *Explainer) leader(depth int, info *queryv1.ElectionInfo) {
 	}
 	e.say(depth, "election {} is led by {} since {}, and expires in {} unless renewed",
 		ref, l.GetCard(), began(l.GetCard()), sentence.Millis(max(0, l.GetExpiresInMs())))
+	e.timeLimit(depth+1, l.GetTimeLimitMs(), l.GetTimeLeftMs())
 	e.waits(depth+1, l.GetLeaseId(), l.GetCard(), nil)
+}
+
+// timeLimit describes the time limit of a hold or a term, if it has one.
+func (e *Explainer) timeLimit(depth int, limitMS, leftMS int64) {
+	if limitMS > 0 {
+		e.say(depth, "it reaches its time limit of {} in {} unless extended", sentence.Millis(limitMS), sentence.Millis(leftMS))
+	}
 }

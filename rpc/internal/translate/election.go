@@ -18,6 +18,7 @@ func Leader(l *queryv1.Leader) *conclavev1.Leader {
 		ExpiresIn: OptionalDuration(l.GetExpiresInMs()),
 		Priority:  l.GetPriority(),
 		Revision:  l.GetRevision(),
+		TimeLimit: timeLimit(l.GetTimeLimitMs(), l.GetTimeLeftMs()),
 	}
 }
 
@@ -38,13 +39,14 @@ func Election(e *queryv1.ElectionInfo) *conclavev1.Election {
 		return nil
 	}
 	return &conclavev1.Election{
-		Name:               e.GetName(),
-		Leader:             Leader(e.GetLeader()),
-		Candidates:         Each(e.GetCandidates(), candidate),
-		Waiting:            e.GetWaiting(),
-		LastHandOverReason: e.GetLastHandOverReason(),
-		LastHandOverActor:  e.GetLastHandOverActor(),
-		LastHandOverUser:   e.GetLastHandOverUser(),
-		DelayedFor:         OptionalDuration(e.GetDelayedForMs()),
+		Name:                 e.GetName(),
+		Leader:               Leader(e.GetLeader()),
+		Candidates:           Each(e.GetCandidates(), candidate),
+		Waiting:              e.GetWaiting(),
+		LastHandOverReason:   e.GetLastHandOverReason(),
+		LastHandOverActor:    e.GetLastHandOverActor(),
+		LastHandOverUser:     e.GetLastHandOverUser(),
+		LastHandOverTimedOut: e.GetLastHandOverTimedOut(),
+		DelayedFor:           OptionalDuration(e.GetDelayedForMs()),
 	}
 }

@@ -25,12 +25,13 @@ func Mutex(m *queryv1.MutexInfo) *conclavev1.Mutex {
 	}
 	if broken := m.GetLastBreak(); broken != nil {
 		out.LastBreak = &conclavev1.MutexBreak{
-			Token:  broken.GetToken(),
-			Actor:  broken.GetActor(),
-			User:   broken.GetUser(),
-			Reason: broken.GetReason(),
-			At:     Timestamp(broken.GetAtMs()),
-			Holder: Card(broken.GetHolder()),
+			Token:    broken.GetToken(),
+			Actor:    broken.GetActor(),
+			User:     broken.GetUser(),
+			Reason:   broken.GetReason(),
+			At:       Timestamp(broken.GetAtMs()),
+			Holder:   Card(broken.GetHolder()),
+			TimedOut: broken.GetTimedOut(),
 		}
 	}
 	return out
@@ -47,7 +48,15 @@ func mutexHold(hold *queryv1.MutexHold) *conclavev1.MutexHold {
 		Slot:       hold.GetSlot(),
 		DelayedFor: OptionalDuration(hold.GetDelayedForMs()),
 		WaitsFor:   hold.GetWaitsFor(),
+		TimeLimit:  timeLimit(hold.GetTimeLimitMs(), hold.GetTimeLeftMs()),
 	}
+}
+
+func timeLimit(limitMS, leftMS int64) *conclavev1.TimeLimit {
+	if limitMS == 0 {
+		return nil
+	}
+	return &conclavev1.TimeLimit{Limit: Duration(limitMS), Remaining: Duration(leftMS)}
 }
 
 func mutexWaiter(w *queryv1.MutexWaiter) *conclavev1.MutexWaiter {

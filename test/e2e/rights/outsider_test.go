@@ -28,6 +28,7 @@ func TestOutsiderReachesNoLog(t *testing.T) {
 			{"LeaseService/RenewLease", `"leaseId":"404"`},
 			{"LeaseService/RevokeLease", id + `,"leaseId":"` + theirs + `"`},
 			{"LeaseService/RevokeLease", id + `,"leaseId":"404"`},
+			{"LeaseService/AbandonLease", `"leaseId":"` + theirs + `"`},
 			{"KVService/Txn", id},
 			{"KVService/Txn", id + `,"success":[{"txn":{}}]`},
 			{"MutexService/AcquireLocks", id + `,"ask":1,"leaseId":"404"`},

@@ -193,3 +193,43 @@ func TestGuardOfAReleaseNeedsNoRead(t *testing.T) {
 	s.wantDenied(token, "KVService/Txn", `"guards":[{"mutex":{"name":"m","token":"1000"}}],"success":[`+release+`]`)
 	s.expect(token, "KVService/Txn", `{`+guards+`,"success":[`+release+`,{"txn":{"success":[`+resign+`]}}]}`, "")
 }
+
+// Promises A1, R12, R14: a user without any permission cancels its own requests and abandons its own session, but
+// nothing of another user.
+func TestOwnerCancelsWithoutPermissions(t *testing.T) {
+	t.Parallel()
+	s := newGuarded(t)
+	own, other := s.takeGrants("own"), s.takeGrants("other")
+	request := func(user string, n int) string { return fmt.Sprintf(`{"client":%q,"sequence":"%d"}`, user, n) }
+	acquire := func(g grants, name, id string) answer {
+		return s.connect(g.token, "conclave.v1.MutexService/AcquireMutex",
+			g.vars.Replace(`{"name":"`+name+`","leaseId":"$lease","separate":true,"waitForever":true,"requestId":`+id+`}`))
+	}
+	for user, g := range map[string]grants{"own": own, "other": other} {
+		if a := acquire(g, "$name/granted", request(user, 1)); a.code != "" {
+			t.Fatal(a.body)
+		}
+	}
+	s.must("AuthService/RevokeRole", `{"user":"own","role":"own"}`)
+	isHeld := func(name string) bool {
+		return strings.Contains(s.must("MutexService/GetMutex", `{"name":"`+name+`"}`).body, `"hold"`)
+	}
+
+	s.wantDenied(own.token, "LeaseService/CancelRequest", `"request":`+request("other", 1))
+	s.wantDenied(own.token, "LeaseService/CancelRequest", `"request":`+request("unknown", 1))
+	s.wantDenied(own.token, "LeaseService/AbandonLease", other.vars.Replace(`"leaseId":"$lease"`))
+	for _, n := range []int{1, 1, 2} { // the last has not arrived
+		s.expect(own.token, "LeaseService/CancelRequest", `{"request":`+request("own", n)+`}`, "")
+	}
+	if isHeld("own/granted") || !isHeld("own") {
+		t.Error("the cancellation has not ended exactly its own grant")
+	}
+	s.expect(own.token, "LeaseService/AbandonLease", own.vars.Replace(`{"leaseId":"$lease"}`), "")
+	if isHeld("own") || !isHeld("other") || !isHeld("other/granted") {
+		t.Error("the abandonment has not ended exactly the holds of its own session")
+	}
+	s.must("AuthService/GrantRole", `{"user":"own","role":"own"}`)
+	if a := acquire(own, "$name/late", request("own", 2)); !strings.Contains(a.body, "WAIT_CANCELED") || isHeld("own/late") {
+		t.Errorf("a request that arrives after its cancellation got %s", a.body)
+	}
+}

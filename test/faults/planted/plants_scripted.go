@@ -53,6 +53,16 @@ var scripted = []Plant{
 		Package: "./recipes/test", Test: "TestTranscripts",
 	},
 	{
+		Name: "mutant_230", Bug: "an extension does not restart a time limit",
+		Fault: "F01", Workloads: "mutexes", Checker: "R13",
+		Package: "./recipes/test", Test: "TestTranscripts",
+	},
+	{
+		Name: "mutant_231", Bug: "an abandoned session starts no lock-delay",
+		Fault: "F01", Workloads: "mutexes", Checker: "R14",
+		Package: "./recipes/test", Test: "TestTranscripts",
+	},
+	{
 		Name: "mutant_157", Bug: "each session of a process runs a suspect",
 		Fault: "F01", Workloads: "queues", Checker: "Q24",
 		Package: "./recipes/test", Test: "TestCrashingJobDiesAlone",

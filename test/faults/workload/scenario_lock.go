@@ -16,6 +16,8 @@ var lockScenarios = []Scenario{
 	{Name: "mutex", Workload: history.Mutexes, Proves: []string{"M2", "M6", "M7", "M8", "M9", "M10", "M13", "R6"}, run: mutexRules},
 	{Name: "deadlock", Workload: history.Locks, Proves: []string{"M22"}, run: deadlockRules},
 	{Name: "requests", Workload: history.Mutexes, Proves: []string{"R12"}, run: requestRules},
+	{Name: "grant-limit", Workload: history.Mutexes, Proves: []string{"R13"}, run: timeLimitRules},
+	{Name: "abandon", Workload: history.Mutexes, Proves: []string{"R14"}, run: abandonRules},
 	{Name: "upgrade", Workload: history.Locks, Proves: []string{"M20"}, run: upgradeRules},
 }
 

@@ -52,6 +52,8 @@ var exemptRows = []string{
 	withMutex + `release_mutex{name:"x" token:2}`, withMutex + `cancel_acquire{name:"x" lease_id:2}`, withMutex + `break_mutex{name:"x"}`,
 	withShares + `release_locks{holds{name:"x" token:2}}`, withShares + `cancel_locks{lease_id:2 ask:1 parts{name:"x"}}`,
 	withShares + `change_lock{hold{name:"x" token:2} alone:true wait_ms:1000 ask:2}`, `set_mutex_limit{name:"x" remove:true}`,
+	withMutex + `abandon_lease{lease_id:1}`, `acquire_mutex{name:"x" lease_id:1 time_limit_ms:1000}; extend_holds{holds{name:"x" token:2}}`,
+	`campaign{name:"x" lease_id:1 time_limit_ms:1000}; extend_term{name:"x" term:2}`,
 	withLeader + `resign{name:"x" term:2}`, withLeader + `cancel_campaign{name:"x" lease_id:2}`, withLeader + `hand_over{name:"x"}`,
 	withJob + `claim_jobs{queue:"x" lease_id:1}`, `claim_jobs{queue:"x" lease_id:1 wait_ms:1000}`,
 	withClaim + `extend_claim` + theClaim, withClaim + `ack_job` + theClaim, withClaim + `nack_job` + theClaim, withClaim + `bury_job` + theClaim,

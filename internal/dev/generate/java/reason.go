@@ -20,6 +20,7 @@ var clientReasons = []struct{ name, comment string }{
 	{"CLOSED", "The application has closed the client or the watch."},
 	{"LOST", "A grant has ended without a release."},
 	{"BROKEN", "An administrator has ended a grant."},
+	{"TIME_LIMIT", "A hold or a term was not extended within its time limit."},
 	{"RELEASED", "The application has released the grant."},
 	{"STOPPED", "The worker or the election loop is stopping."},
 	{"PARTITIONS_CHANGED", "The group is rebalanced. The member keeps its partitions until its code has ended."},

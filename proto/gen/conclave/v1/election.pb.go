@@ -36,7 +36,9 @@ type CampaignRequest struct {
 	WaitForever bool                 `protobuf:"varint,8,opt,name=wait_forever,json=waitForever,proto3" json:"wait_forever,omitempty"`
 	Card        *Card                `protobuf:"bytes,9,opt,name=card,proto3" json:"card,omitempty"`
 	// As for AcquireMutex: the request is a candidate of its own.
-	Separate      bool `protobuf:"varint,10,opt,name=separate,proto3" json:"separate,omitempty"`
+	Separate bool `protobuf:"varint,10,opt,name=separate,proto3" json:"separate,omitempty"`
+	// The term ends as by HandOver this long after its start or its last ExtendTimeLimit; at least 100 ms. Absent: no limit.
+	TimeLimit     *durationpb.Duration `protobuf:"bytes,11,opt,name=time_limit,json=timeLimit,proto3" json:"time_limit,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -141,12 +143,20 @@ func (x *CampaignRequest) GetSeparate() bool {
 	return false
 }
 
+func (x *CampaignRequest) GetTimeLimit() *durationpb.Duration {
+	if x != nil {
+		return x.TimeLimit
+	}
+	return nil
+}
+
 type CampaignResponse struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Term   int64                  `protobuf:"varint,1,opt,name=term,proto3" json:"term,omitempty"`
 	Ticket int64                  `protobuf:"varint,2,opt,name=ticket,proto3" json:"ticket,omitempty"`
 	// As for AcquireMutex.
-	Lost          bool `protobuf:"varint,3,opt,name=lost,proto3" json:"lost,omitempty"`
+	Lost          bool                 `protobuf:"varint,3,opt,name=lost,proto3" json:"lost,omitempty"`
+	TimeLimit     *durationpb.Duration `protobuf:"bytes,4,opt,name=time_limit,json=timeLimit,proto3" json:"time_limit,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -200,6 +210,13 @@ func (x *CampaignResponse) GetLost() bool {
 		return x.Lost
 	}
 	return false
+}
+
+func (x *CampaignResponse) GetTimeLimit() *durationpb.Duration {
+	if x != nil {
+		return x.TimeLimit
+	}
+	return nil
 }
 
 type ProclaimRequest struct {
@@ -747,7 +764,8 @@ type Leader struct {
 	ExpiresIn *durationpb.Duration   `protobuf:"bytes,5,opt,name=expires_in,json=expiresIn,proto3" json:"expires_in,omitempty"`
 	Priority  int32                  `protobuf:"varint,6,opt,name=priority,proto3" json:"priority,omitempty"`
 	// The revision of the last change of leader or value.
-	Revision      int64 `protobuf:"varint,7,opt,name=revision,proto3" json:"revision,omitempty"`
+	Revision      int64      `protobuf:"varint,7,opt,name=revision,proto3" json:"revision,omitempty"`
+	TimeLimit     *TimeLimit `protobuf:"bytes,8,opt,name=time_limit,json=timeLimit,proto3" json:"time_limit,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -829,6 +847,13 @@ func (x *Leader) GetRevision() int64 {
 		return x.Revision
 	}
 	return 0
+}
+
+func (x *Leader) GetTimeLimit() *TimeLimit {
+	if x != nil {
+		return x.TimeLimit
+	}
+	return nil
 }
 
 // Candidate is a session that waits to lead.
@@ -929,9 +954,11 @@ type Election struct {
 	// The authenticated user who handed over; empty without authentication.
 	LastHandOverUser string `protobuf:"bytes,7,opt,name=last_hand_over_user,json=lastHandOverUser,proto3" json:"last_hand_over_user,omitempty"`
 	// After a handover, the next term waits at most this long for the last leader to stop.
-	DelayedFor    *durationpb.Duration `protobuf:"bytes,8,opt,name=delayed_for,json=delayedFor,proto3" json:"delayed_for,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	DelayedFor *durationpb.Duration `protobuf:"bytes,8,opt,name=delayed_for,json=delayedFor,proto3" json:"delayed_for,omitempty"`
+	// The last handover was that of a term at its time limit, so it has no actor.
+	LastHandOverTimedOut bool `protobuf:"varint,9,opt,name=last_hand_over_timed_out,json=lastHandOverTimedOut,proto3" json:"last_hand_over_timed_out,omitempty"`
+	unknownFields        protoimpl.UnknownFields
+	sizeCache            protoimpl.SizeCache
 }
 
 func (x *Election) Reset() {
@@ -1018,6 +1045,13 @@ func (x *Election) GetDelayedFor() *durationpb.Duration {
 		return x.DelayedFor
 	}
 	return nil
+}
+
+func (x *Election) GetLastHandOverTimedOut() bool {
+	if x != nil {
+		return x.LastHandOverTimedOut
+	}
+	return false
 }
 
 type GetElectionRequest struct {
@@ -1386,7 +1420,7 @@ var File_conclave_v1_election_proto protoreflect.FileDescriptor
 
 const file_conclave_v1_election_proto_rawDesc = "" +
 	"\n" +
-	"\x1aconclave/v1/election.proto\x12\vconclave.v1\x1a\x17conclave/v1/types.proto\x1a\x1egoogle/protobuf/duration.proto\"\xf0\x02\n" +
+	"\x1aconclave/v1/election.proto\x12\vconclave.v1\x1a\x17conclave/v1/types.proto\x1a\x1egoogle/protobuf/duration.proto\"\xaa\x03\n" +
 	"\x0fCampaignRequest\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x125\n" +
 	"\n" +
@@ -1399,11 +1433,15 @@ const file_conclave_v1_election_proto_rawDesc = "" +
 	"\fwait_forever\x18\b \x01(\bR\vwaitForever\x12%\n" +
 	"\x04card\x18\t \x01(\v2\x11.conclave.v1.CardR\x04card\x12\x1a\n" +
 	"\bseparate\x18\n" +
-	" \x01(\bR\bseparate\"R\n" +
+	" \x01(\bR\bseparate\x128\n" +
+	"\n" +
+	"time_limit\x18\v \x01(\v2\x19.google.protobuf.DurationR\ttimeLimit\"\x8c\x01\n" +
 	"\x10CampaignResponse\x12\x12\n" +
 	"\x04term\x18\x01 \x01(\x03R\x04term\x12\x16\n" +
 	"\x06ticket\x18\x02 \x01(\x03R\x06ticket\x12\x12\n" +
-	"\x04lost\x18\x03 \x01(\bR\x04lost\"\xb8\x01\n" +
+	"\x04lost\x18\x03 \x01(\bR\x04lost\x128\n" +
+	"\n" +
+	"time_limit\x18\x04 \x01(\v2\x19.google.protobuf.DurationR\ttimeLimit\"\xb8\x01\n" +
 	"\x0fProclaimRequest\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x125\n" +
 	"\n" +
@@ -1446,7 +1484,7 @@ const file_conclave_v1_election_proto_rawDesc = "" +
 	"\brevision\x18\x01 \x01(\x03R\brevision\x12\x1d\n" +
 	"\n" +
 	"ended_term\x18\x02 \x01(\x03R\tendedTerm\x12\x1b\n" +
-	"\tnext_term\x18\x03 \x01(\x03R\bnextTerm\"\xfa\x01\n" +
+	"\tnext_term\x18\x03 \x01(\x03R\bnextTerm\"\xb1\x02\n" +
 	"\x06Leader\x12\x12\n" +
 	"\x04term\x18\x01 \x01(\x03R\x04term\x12\x19\n" +
 	"\blease_id\x18\x02 \x01(\x03R\aleaseId\x12(\n" +
@@ -1455,14 +1493,16 @@ const file_conclave_v1_election_proto_rawDesc = "" +
 	"\n" +
 	"expires_in\x18\x05 \x01(\v2\x19.google.protobuf.DurationR\texpiresIn\x12\x1a\n" +
 	"\bpriority\x18\x06 \x01(\x05R\bpriority\x12\x1a\n" +
-	"\brevision\x18\a \x01(\x03R\brevision\"\xc7\x01\n" +
+	"\brevision\x18\a \x01(\x03R\brevision\x125\n" +
+	"\n" +
+	"time_limit\x18\b \x01(\v2\x16.conclave.v1.TimeLimitR\ttimeLimit\"\xc7\x01\n" +
 	"\tCandidate\x12\x1a\n" +
 	"\bposition\x18\x01 \x01(\x03R\bposition\x12\x16\n" +
 	"\x06ticket\x18\x02 \x01(\x03R\x06ticket\x12\x19\n" +
 	"\blease_id\x18\x03 \x01(\x03R\aleaseId\x12\x1a\n" +
 	"\bpriority\x18\x04 \x01(\x05R\bpriority\x12(\n" +
 	"\x05value\x18\x05 \x01(\v2\x12.conclave.v1.ValueR\x05value\x12%\n" +
-	"\x04card\x18\x06 \x01(\v2\x11.conclave.v1.CardR\x04card\"\xec\x02\n" +
+	"\x04card\x18\x06 \x01(\v2\x11.conclave.v1.CardR\x04card\"\xa4\x03\n" +
 	"\bElection\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12+\n" +
 	"\x06leader\x18\x02 \x01(\v2\x13.conclave.v1.LeaderR\x06leader\x126\n" +
@@ -1474,7 +1514,8 @@ const file_conclave_v1_election_proto_rawDesc = "" +
 	"\x14last_hand_over_actor\x18\x06 \x01(\tR\x11lastHandOverActor\x12-\n" +
 	"\x13last_hand_over_user\x18\a \x01(\tR\x10lastHandOverUser\x12:\n" +
 	"\vdelayed_for\x18\b \x01(\v2\x19.google.protobuf.DurationR\n" +
-	"delayedFor\"\xbc\x01\n" +
+	"delayedFor\x126\n" +
+	"\x18last_hand_over_timed_out\x18\t \x01(\bR\x14lastHandOverTimedOut\"\xbc\x01\n" +
 	"\x12GetElectionRequest\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x1e\n" +
@@ -1549,50 +1590,54 @@ var file_conclave_v1_election_proto_goTypes = []any{
 	(*Value)(nil),                   // 20: conclave.v1.Value
 	(*durationpb.Duration)(nil),     // 21: google.protobuf.Duration
 	(*Card)(nil),                    // 22: conclave.v1.Card
+	(*TimeLimit)(nil),               // 23: conclave.v1.TimeLimit
 }
 var file_conclave_v1_election_proto_depIdxs = []int32{
 	19, // 0: conclave.v1.CampaignRequest.request_id:type_name -> conclave.v1.RequestId
 	20, // 1: conclave.v1.CampaignRequest.value:type_name -> conclave.v1.Value
 	21, // 2: conclave.v1.CampaignRequest.wait:type_name -> google.protobuf.Duration
 	22, // 3: conclave.v1.CampaignRequest.card:type_name -> conclave.v1.Card
-	19, // 4: conclave.v1.ProclaimRequest.request_id:type_name -> conclave.v1.RequestId
-	20, // 5: conclave.v1.ProclaimRequest.value:type_name -> conclave.v1.Value
-	19, // 6: conclave.v1.ResignRequest.request_id:type_name -> conclave.v1.RequestId
-	19, // 7: conclave.v1.CancelCampaignRequest.request_id:type_name -> conclave.v1.RequestId
-	19, // 8: conclave.v1.HandOverRequest.request_id:type_name -> conclave.v1.RequestId
-	20, // 9: conclave.v1.Leader.value:type_name -> conclave.v1.Value
-	22, // 10: conclave.v1.Leader.card:type_name -> conclave.v1.Card
-	21, // 11: conclave.v1.Leader.expires_in:type_name -> google.protobuf.Duration
-	20, // 12: conclave.v1.Candidate.value:type_name -> conclave.v1.Value
-	22, // 13: conclave.v1.Candidate.card:type_name -> conclave.v1.Card
-	10, // 14: conclave.v1.Election.leader:type_name -> conclave.v1.Leader
-	11, // 15: conclave.v1.Election.candidates:type_name -> conclave.v1.Candidate
-	21, // 16: conclave.v1.Election.delayed_for:type_name -> google.protobuf.Duration
-	21, // 17: conclave.v1.GetElectionRequest.wait:type_name -> google.protobuf.Duration
-	12, // 18: conclave.v1.GetElectionResponse.election:type_name -> conclave.v1.Election
-	12, // 19: conclave.v1.ListElectionsResponse.elections:type_name -> conclave.v1.Election
-	10, // 20: conclave.v1.ObserveElectionResponse.leader:type_name -> conclave.v1.Leader
-	0,  // 21: conclave.v1.ElectionService.Campaign:input_type -> conclave.v1.CampaignRequest
-	2,  // 22: conclave.v1.ElectionService.Proclaim:input_type -> conclave.v1.ProclaimRequest
-	4,  // 23: conclave.v1.ElectionService.Resign:input_type -> conclave.v1.ResignRequest
-	6,  // 24: conclave.v1.ElectionService.CancelCampaign:input_type -> conclave.v1.CancelCampaignRequest
-	8,  // 25: conclave.v1.ElectionService.HandOver:input_type -> conclave.v1.HandOverRequest
-	13, // 26: conclave.v1.ElectionService.GetElection:input_type -> conclave.v1.GetElectionRequest
-	15, // 27: conclave.v1.ElectionService.ListElections:input_type -> conclave.v1.ListElectionsRequest
-	17, // 28: conclave.v1.ElectionService.ObserveElection:input_type -> conclave.v1.ObserveElectionRequest
-	1,  // 29: conclave.v1.ElectionService.Campaign:output_type -> conclave.v1.CampaignResponse
-	3,  // 30: conclave.v1.ElectionService.Proclaim:output_type -> conclave.v1.ProclaimResponse
-	5,  // 31: conclave.v1.ElectionService.Resign:output_type -> conclave.v1.ResignResponse
-	7,  // 32: conclave.v1.ElectionService.CancelCampaign:output_type -> conclave.v1.CancelCampaignResponse
-	9,  // 33: conclave.v1.ElectionService.HandOver:output_type -> conclave.v1.HandOverResponse
-	14, // 34: conclave.v1.ElectionService.GetElection:output_type -> conclave.v1.GetElectionResponse
-	16, // 35: conclave.v1.ElectionService.ListElections:output_type -> conclave.v1.ListElectionsResponse
-	18, // 36: conclave.v1.ElectionService.ObserveElection:output_type -> conclave.v1.ObserveElectionResponse
-	29, // [29:37] is the sub-list for method output_type
-	21, // [21:29] is the sub-list for method input_type
-	21, // [21:21] is the sub-list for extension type_name
-	21, // [21:21] is the sub-list for extension extendee
-	0,  // [0:21] is the sub-list for field type_name
+	21, // 4: conclave.v1.CampaignRequest.time_limit:type_name -> google.protobuf.Duration
+	21, // 5: conclave.v1.CampaignResponse.time_limit:type_name -> google.protobuf.Duration
+	19, // 6: conclave.v1.ProclaimRequest.request_id:type_name -> conclave.v1.RequestId
+	20, // 7: conclave.v1.ProclaimRequest.value:type_name -> conclave.v1.Value
+	19, // 8: conclave.v1.ResignRequest.request_id:type_name -> conclave.v1.RequestId
+	19, // 9: conclave.v1.CancelCampaignRequest.request_id:type_name -> conclave.v1.RequestId
+	19, // 10: conclave.v1.HandOverRequest.request_id:type_name -> conclave.v1.RequestId
+	20, // 11: conclave.v1.Leader.value:type_name -> conclave.v1.Value
+	22, // 12: conclave.v1.Leader.card:type_name -> conclave.v1.Card
+	21, // 13: conclave.v1.Leader.expires_in:type_name -> google.protobuf.Duration
+	23, // 14: conclave.v1.Leader.time_limit:type_name -> conclave.v1.TimeLimit
+	20, // 15: conclave.v1.Candidate.value:type_name -> conclave.v1.Value
+	22, // 16: conclave.v1.Candidate.card:type_name -> conclave.v1.Card
+	10, // 17: conclave.v1.Election.leader:type_name -> conclave.v1.Leader
+	11, // 18: conclave.v1.Election.candidates:type_name -> conclave.v1.Candidate
+	21, // 19: conclave.v1.Election.delayed_for:type_name -> google.protobuf.Duration
+	21, // 20: conclave.v1.GetElectionRequest.wait:type_name -> google.protobuf.Duration
+	12, // 21: conclave.v1.GetElectionResponse.election:type_name -> conclave.v1.Election
+	12, // 22: conclave.v1.ListElectionsResponse.elections:type_name -> conclave.v1.Election
+	10, // 23: conclave.v1.ObserveElectionResponse.leader:type_name -> conclave.v1.Leader
+	0,  // 24: conclave.v1.ElectionService.Campaign:input_type -> conclave.v1.CampaignRequest
+	2,  // 25: conclave.v1.ElectionService.Proclaim:input_type -> conclave.v1.ProclaimRequest
+	4,  // 26: conclave.v1.ElectionService.Resign:input_type -> conclave.v1.ResignRequest
+	6,  // 27: conclave.v1.ElectionService.CancelCampaign:input_type -> conclave.v1.CancelCampaignRequest
+	8,  // 28: conclave.v1.ElectionService.HandOver:input_type -> conclave.v1.HandOverRequest
+	13, // 29: conclave.v1.ElectionService.GetElection:input_type -> conclave.v1.GetElectionRequest
+	15, // 30: conclave.v1.ElectionService.ListElections:input_type -> conclave.v1.ListElectionsRequest
+	17, // 31: conclave.v1.ElectionService.ObserveElection:input_type -> conclave.v1.ObserveElectionRequest
+	1,  // 32: conclave.v1.ElectionService.Campaign:output_type -> conclave.v1.CampaignResponse
+	3,  // 33: conclave.v1.ElectionService.Proclaim:output_type -> conclave.v1.ProclaimResponse
+	5,  // 34: conclave.v1.ElectionService.Resign:output_type -> conclave.v1.ResignResponse
+	7,  // 35: conclave.v1.ElectionService.CancelCampaign:output_type -> conclave.v1.CancelCampaignResponse
+	9,  // 36: conclave.v1.ElectionService.HandOver:output_type -> conclave.v1.HandOverResponse
+	14, // 37: conclave.v1.ElectionService.GetElection:output_type -> conclave.v1.GetElectionResponse
+	16, // 38: conclave.v1.ElectionService.ListElections:output_type -> conclave.v1.ListElectionsResponse
+	18, // 39: conclave.v1.ElectionService.ObserveElection:output_type -> conclave.v1.ObserveElectionResponse
+	32, // [32:40] is the sub-list for method output_type
+	24, // [24:32] is the sub-list for method input_type
+	24, // [24:24] is the sub-list for extension type_name
+	24, // [24:24] is the sub-list for extension extendee
+	0,  // [0:24] is the sub-list for field type_name
 }
 
 func init() { file_conclave_v1_election_proto_init() }

@@ -51,6 +51,16 @@ func (m *CampaignRequest) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.TimeLimit != nil {
+		size, err := (*durationpb.Duration)(m.TimeLimit).MarshalToSizedBufferVT(dAtA[:i])
+		if err != nil {
+			return 0, err
+		}
+		i -= size
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(size))
+		i--
+		dAtA[i] = 0x5a
+	}
 	if m.Separate {
 		i--
 		if m.Separate {
@@ -167,6 +177,16 @@ func (m *CampaignResponse) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 	if m.unknownFields != nil {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
+	}
+	if m.TimeLimit != nil {
+		size, err := (*durationpb.Duration)(m.TimeLimit).MarshalToSizedBufferVT(dAtA[:i])
+		if err != nil {
+			return 0, err
+		}
+		i -= size
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(size))
+		i--
+		dAtA[i] = 0x22
 	}
 	if m.Lost {
 		i--
@@ -694,6 +714,16 @@ func (m *Leader) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.TimeLimit != nil {
+		size, err := m.TimeLimit.MarshalToSizedBufferVT(dAtA[:i])
+		if err != nil {
+			return 0, err
+		}
+		i -= size
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(size))
+		i--
+		dAtA[i] = 0x42
+	}
 	if m.Revision != 0 {
 		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.Revision))
 		i--
@@ -849,6 +879,16 @@ func (m *Election) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 	if m.unknownFields != nil {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
+	}
+	if m.LastHandOverTimedOut {
+		i--
+		if m.LastHandOverTimedOut {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x48
 	}
 	if m.DelayedFor != nil {
 		size, err := (*durationpb.Duration)(m.DelayedFor).MarshalToSizedBufferVT(dAtA[:i])
@@ -1289,6 +1329,10 @@ func (m *CampaignRequest) SizeVT() (n int) {
 	if m.Separate {
 		n += 2
 	}
+	if m.TimeLimit != nil {
+		l = (*durationpb.Duration)(m.TimeLimit).SizeVT()
+		n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
+	}
 	n += len(m.unknownFields)
 	return n
 }
@@ -1307,6 +1351,10 @@ func (m *CampaignResponse) SizeVT() (n int) {
 	}
 	if m.Lost {
 		n += 2
+	}
+	if m.TimeLimit != nil {
+		l = (*durationpb.Duration)(m.TimeLimit).SizeVT()
+		n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
 	}
 	n += len(m.unknownFields)
 	return n
@@ -1529,6 +1577,10 @@ func (m *Leader) SizeVT() (n int) {
 	if m.Revision != 0 {
 		n += 1 + protohelpers.SizeOfVarint(uint64(m.Revision))
 	}
+	if m.TimeLimit != nil {
+		l = m.TimeLimit.SizeVT()
+		n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
+	}
 	n += len(m.unknownFields)
 	return n
 }
@@ -1601,6 +1653,9 @@ func (m *Election) SizeVT() (n int) {
 	if m.DelayedFor != nil {
 		l = (*durationpb.Duration)(m.DelayedFor).SizeVT()
 		n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
+	}
+	if m.LastHandOverTimedOut {
+		n += 2
 	}
 	n += len(m.unknownFields)
 	return n
@@ -1864,6 +1919,19 @@ func (m *CampaignRequest) UnmarshalVT(dAtA []byte) error {
 			iNdEx = next
 			v = int(value)
 			m.Separate = bool(v != 0)
+		case 11:
+			next, postIndex, bad := decode.Bytes(dAtA, iNdEx, wire)
+			if bad != nil {
+				return bad
+			}
+			iNdEx = next
+			if m.TimeLimit == nil {
+				m.TimeLimit = &durationpb1.Duration{}
+			}
+			if err := (*durationpb.Duration)(m.TimeLimit).UnmarshalVT(dAtA[iNdEx:postIndex]); err != nil {
+				return err
+			}
+			iNdEx = postIndex
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
@@ -1940,6 +2008,19 @@ func (m *CampaignResponse) UnmarshalVT(dAtA []byte) error {
 			iNdEx = next
 			v = int(value)
 			m.Lost = bool(v != 0)
+		case 4:
+			next, postIndex, bad := decode.Bytes(dAtA, iNdEx, wire)
+			if bad != nil {
+				return bad
+			}
+			iNdEx = next
+			if m.TimeLimit == nil {
+				m.TimeLimit = &durationpb1.Duration{}
+			}
+			if err := (*durationpb.Duration)(m.TimeLimit).UnmarshalVT(dAtA[iNdEx:postIndex]); err != nil {
+				return err
+			}
+			iNdEx = postIndex
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
@@ -2737,6 +2818,19 @@ func (m *Leader) UnmarshalVT(dAtA []byte) error {
 			}
 			iNdEx = next
 			m.Revision = int64(value)
+		case 8:
+			next, postIndex, bad := decode.Bytes(dAtA, iNdEx, wire)
+			if bad != nil {
+				return bad
+			}
+			iNdEx = next
+			if m.TimeLimit == nil {
+				m.TimeLimit = &TimeLimit{}
+			}
+			if err := m.TimeLimit.UnmarshalVT(dAtA[iNdEx:postIndex]); err != nil {
+				return err
+			}
+			iNdEx = postIndex
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
@@ -2974,6 +3068,15 @@ func (m *Election) UnmarshalVT(dAtA []byte) error {
 				return err
 			}
 			iNdEx = postIndex
+		case 9:
+			var v int
+			value, next, bad := decode.Varint(dAtA, iNdEx, wire)
+			if bad != nil {
+				return bad
+			}
+			iNdEx = next
+			v = int(value)
+			m.LastHandOverTimedOut = bool(v != 0)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

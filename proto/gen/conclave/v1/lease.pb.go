@@ -111,6 +111,191 @@ func (*CancelRequestResponse) Descriptor() ([]byte, []int) {
 	return file_conclave_v1_lease_proto_rawDescGZIP(), []int{1}
 }
 
+type ExtendTimeLimitRequest struct {
+	state     protoimpl.MessageState `protogen:"open.v1"`
+	Namespace string                 `protobuf:"bytes,1,opt,name=namespace,proto3" json:"namespace,omitempty"`
+	RequestId *RequestId             `protobuf:"bytes,2,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	// 1 to 16 holds, or one term.
+	Grants        []*Grant `protobuf:"bytes,3,rep,name=grants,proto3" json:"grants,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ExtendTimeLimitRequest) Reset() {
+	*x = ExtendTimeLimitRequest{}
+	mi := &file_conclave_v1_lease_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ExtendTimeLimitRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ExtendTimeLimitRequest) ProtoMessage() {}
+
+func (x *ExtendTimeLimitRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_conclave_v1_lease_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ExtendTimeLimitRequest.ProtoReflect.Descriptor instead.
+func (*ExtendTimeLimitRequest) Descriptor() ([]byte, []int) {
+	return file_conclave_v1_lease_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *ExtendTimeLimitRequest) GetNamespace() string {
+	if x != nil {
+		return x.Namespace
+	}
+	return ""
+}
+
+func (x *ExtendTimeLimitRequest) GetRequestId() *RequestId {
+	if x != nil {
+		return x.RequestId
+	}
+	return nil
+}
+
+func (x *ExtendTimeLimitRequest) GetGrants() []*Grant {
+	if x != nil {
+		return x.Grants
+	}
+	return nil
+}
+
+type ExtendTimeLimitResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ExtendTimeLimitResponse) Reset() {
+	*x = ExtendTimeLimitResponse{}
+	mi := &file_conclave_v1_lease_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ExtendTimeLimitResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ExtendTimeLimitResponse) ProtoMessage() {}
+
+func (x *ExtendTimeLimitResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_conclave_v1_lease_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ExtendTimeLimitResponse.ProtoReflect.Descriptor instead.
+func (*ExtendTimeLimitResponse) Descriptor() ([]byte, []int) {
+	return file_conclave_v1_lease_proto_rawDescGZIP(), []int{3}
+}
+
+type AbandonLeaseRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Namespace     string                 `protobuf:"bytes,1,opt,name=namespace,proto3" json:"namespace,omitempty"`
+	LeaseId       int64                  `protobuf:"varint,2,opt,name=lease_id,json=leaseId,proto3" json:"lease_id,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AbandonLeaseRequest) Reset() {
+	*x = AbandonLeaseRequest{}
+	mi := &file_conclave_v1_lease_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AbandonLeaseRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AbandonLeaseRequest) ProtoMessage() {}
+
+func (x *AbandonLeaseRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_conclave_v1_lease_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AbandonLeaseRequest.ProtoReflect.Descriptor instead.
+func (*AbandonLeaseRequest) Descriptor() ([]byte, []int) {
+	return file_conclave_v1_lease_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *AbandonLeaseRequest) GetNamespace() string {
+	if x != nil {
+		return x.Namespace
+	}
+	return ""
+}
+
+func (x *AbandonLeaseRequest) GetLeaseId() int64 {
+	if x != nil {
+		return x.LeaseId
+	}
+	return 0
+}
+
+type AbandonLeaseResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AbandonLeaseResponse) Reset() {
+	*x = AbandonLeaseResponse{}
+	mi := &file_conclave_v1_lease_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AbandonLeaseResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AbandonLeaseResponse) ProtoMessage() {}
+
+func (x *AbandonLeaseResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_conclave_v1_lease_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AbandonLeaseResponse.ProtoReflect.Descriptor instead.
+func (*AbandonLeaseResponse) Descriptor() ([]byte, []int) {
+	return file_conclave_v1_lease_proto_rawDescGZIP(), []int{5}
+}
+
 type GrantLeaseRequest struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
 	Namespace string                 `protobuf:"bytes,1,opt,name=namespace,proto3" json:"namespace,omitempty"`
@@ -126,7 +311,7 @@ type GrantLeaseRequest struct {
 
 func (x *GrantLeaseRequest) Reset() {
 	*x = GrantLeaseRequest{}
-	mi := &file_conclave_v1_lease_proto_msgTypes[2]
+	mi := &file_conclave_v1_lease_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -138,7 +323,7 @@ func (x *GrantLeaseRequest) String() string {
 func (*GrantLeaseRequest) ProtoMessage() {}
 
 func (x *GrantLeaseRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_v1_lease_proto_msgTypes[2]
+	mi := &file_conclave_v1_lease_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -151,7 +336,7 @@ func (x *GrantLeaseRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GrantLeaseRequest.ProtoReflect.Descriptor instead.
 func (*GrantLeaseRequest) Descriptor() ([]byte, []int) {
-	return file_conclave_v1_lease_proto_rawDescGZIP(), []int{2}
+	return file_conclave_v1_lease_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *GrantLeaseRequest) GetNamespace() string {
@@ -202,7 +387,7 @@ type GrantLeaseResponse struct {
 
 func (x *GrantLeaseResponse) Reset() {
 	*x = GrantLeaseResponse{}
-	mi := &file_conclave_v1_lease_proto_msgTypes[3]
+	mi := &file_conclave_v1_lease_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -214,7 +399,7 @@ func (x *GrantLeaseResponse) String() string {
 func (*GrantLeaseResponse) ProtoMessage() {}
 
 func (x *GrantLeaseResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_v1_lease_proto_msgTypes[3]
+	mi := &file_conclave_v1_lease_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -227,7 +412,7 @@ func (x *GrantLeaseResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GrantLeaseResponse.ProtoReflect.Descriptor instead.
 func (*GrantLeaseResponse) Descriptor() ([]byte, []int) {
-	return file_conclave_v1_lease_proto_rawDescGZIP(), []int{3}
+	return file_conclave_v1_lease_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *GrantLeaseResponse) GetLeaseId() int64 {
@@ -263,7 +448,7 @@ type RevokeLeaseRequest struct {
 
 func (x *RevokeLeaseRequest) Reset() {
 	*x = RevokeLeaseRequest{}
-	mi := &file_conclave_v1_lease_proto_msgTypes[4]
+	mi := &file_conclave_v1_lease_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -275,7 +460,7 @@ func (x *RevokeLeaseRequest) String() string {
 func (*RevokeLeaseRequest) ProtoMessage() {}
 
 func (x *RevokeLeaseRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_v1_lease_proto_msgTypes[4]
+	mi := &file_conclave_v1_lease_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -288,7 +473,7 @@ func (x *RevokeLeaseRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeLeaseRequest.ProtoReflect.Descriptor instead.
 func (*RevokeLeaseRequest) Descriptor() ([]byte, []int) {
-	return file_conclave_v1_lease_proto_rawDescGZIP(), []int{4}
+	return file_conclave_v1_lease_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *RevokeLeaseRequest) GetNamespace() string {
@@ -330,7 +515,7 @@ type RevokeLeaseResponse struct {
 
 func (x *RevokeLeaseResponse) Reset() {
 	*x = RevokeLeaseResponse{}
-	mi := &file_conclave_v1_lease_proto_msgTypes[5]
+	mi := &file_conclave_v1_lease_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -342,7 +527,7 @@ func (x *RevokeLeaseResponse) String() string {
 func (*RevokeLeaseResponse) ProtoMessage() {}
 
 func (x *RevokeLeaseResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_v1_lease_proto_msgTypes[5]
+	mi := &file_conclave_v1_lease_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -355,7 +540,7 @@ func (x *RevokeLeaseResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeLeaseResponse.ProtoReflect.Descriptor instead.
 func (*RevokeLeaseResponse) Descriptor() ([]byte, []int) {
-	return file_conclave_v1_lease_proto_rawDescGZIP(), []int{5}
+	return file_conclave_v1_lease_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *RevokeLeaseResponse) GetRevision() int64 {
@@ -384,7 +569,7 @@ type RenewLeaseRequest struct {
 
 func (x *RenewLeaseRequest) Reset() {
 	*x = RenewLeaseRequest{}
-	mi := &file_conclave_v1_lease_proto_msgTypes[6]
+	mi := &file_conclave_v1_lease_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -396,7 +581,7 @@ func (x *RenewLeaseRequest) String() string {
 func (*RenewLeaseRequest) ProtoMessage() {}
 
 func (x *RenewLeaseRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_v1_lease_proto_msgTypes[6]
+	mi := &file_conclave_v1_lease_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -409,7 +594,7 @@ func (x *RenewLeaseRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewLeaseRequest.ProtoReflect.Descriptor instead.
 func (*RenewLeaseRequest) Descriptor() ([]byte, []int) {
-	return file_conclave_v1_lease_proto_rawDescGZIP(), []int{6}
+	return file_conclave_v1_lease_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *RenewLeaseRequest) GetNamespace() string {
@@ -449,7 +634,7 @@ type RenewLeaseResponse struct {
 
 func (x *RenewLeaseResponse) Reset() {
 	*x = RenewLeaseResponse{}
-	mi := &file_conclave_v1_lease_proto_msgTypes[7]
+	mi := &file_conclave_v1_lease_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -461,7 +646,7 @@ func (x *RenewLeaseResponse) String() string {
 func (*RenewLeaseResponse) ProtoMessage() {}
 
 func (x *RenewLeaseResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_v1_lease_proto_msgTypes[7]
+	mi := &file_conclave_v1_lease_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -474,7 +659,7 @@ func (x *RenewLeaseResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewLeaseResponse.ProtoReflect.Descriptor instead.
 func (*RenewLeaseResponse) Descriptor() ([]byte, []int) {
-	return file_conclave_v1_lease_proto_rawDescGZIP(), []int{7}
+	return file_conclave_v1_lease_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *RenewLeaseResponse) GetTtl() *durationpb.Duration {
@@ -525,7 +710,7 @@ type GrantCheck struct {
 
 func (x *GrantCheck) Reset() {
 	*x = GrantCheck{}
-	mi := &file_conclave_v1_lease_proto_msgTypes[8]
+	mi := &file_conclave_v1_lease_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -537,7 +722,7 @@ func (x *GrantCheck) String() string {
 func (*GrantCheck) ProtoMessage() {}
 
 func (x *GrantCheck) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_v1_lease_proto_msgTypes[8]
+	mi := &file_conclave_v1_lease_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -550,7 +735,7 @@ func (x *GrantCheck) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GrantCheck.ProtoReflect.Descriptor instead.
 func (*GrantCheck) Descriptor() ([]byte, []int) {
-	return file_conclave_v1_lease_proto_rawDescGZIP(), []int{8}
+	return file_conclave_v1_lease_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *GrantCheck) GetLost() []*Lost {
@@ -580,7 +765,7 @@ type Lease struct {
 
 func (x *Lease) Reset() {
 	*x = Lease{}
-	mi := &file_conclave_v1_lease_proto_msgTypes[9]
+	mi := &file_conclave_v1_lease_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -592,7 +777,7 @@ func (x *Lease) String() string {
 func (*Lease) ProtoMessage() {}
 
 func (x *Lease) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_v1_lease_proto_msgTypes[9]
+	mi := &file_conclave_v1_lease_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -605,7 +790,7 @@ func (x *Lease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Lease.ProtoReflect.Descriptor instead.
 func (*Lease) Descriptor() ([]byte, []int) {
-	return file_conclave_v1_lease_proto_rawDescGZIP(), []int{9}
+	return file_conclave_v1_lease_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *Lease) GetLeaseId() int64 {
@@ -682,7 +867,7 @@ type GetLeaseRequest struct {
 
 func (x *GetLeaseRequest) Reset() {
 	*x = GetLeaseRequest{}
-	mi := &file_conclave_v1_lease_proto_msgTypes[10]
+	mi := &file_conclave_v1_lease_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -694,7 +879,7 @@ func (x *GetLeaseRequest) String() string {
 func (*GetLeaseRequest) ProtoMessage() {}
 
 func (x *GetLeaseRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_v1_lease_proto_msgTypes[10]
+	mi := &file_conclave_v1_lease_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -707,7 +892,7 @@ func (x *GetLeaseRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetLeaseRequest.ProtoReflect.Descriptor instead.
 func (*GetLeaseRequest) Descriptor() ([]byte, []int) {
-	return file_conclave_v1_lease_proto_rawDescGZIP(), []int{10}
+	return file_conclave_v1_lease_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *GetLeaseRequest) GetNamespace() string {
@@ -765,7 +950,7 @@ type GetLeaseResponse struct {
 
 func (x *GetLeaseResponse) Reset() {
 	*x = GetLeaseResponse{}
-	mi := &file_conclave_v1_lease_proto_msgTypes[11]
+	mi := &file_conclave_v1_lease_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -777,7 +962,7 @@ func (x *GetLeaseResponse) String() string {
 func (*GetLeaseResponse) ProtoMessage() {}
 
 func (x *GetLeaseResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_v1_lease_proto_msgTypes[11]
+	mi := &file_conclave_v1_lease_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -790,7 +975,7 @@ func (x *GetLeaseResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetLeaseResponse.ProtoReflect.Descriptor instead.
 func (*GetLeaseResponse) Descriptor() ([]byte, []int) {
-	return file_conclave_v1_lease_proto_rawDescGZIP(), []int{11}
+	return file_conclave_v1_lease_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *GetLeaseResponse) GetLease() *Lease {
@@ -834,7 +1019,7 @@ type ListLeasesRequest struct {
 
 func (x *ListLeasesRequest) Reset() {
 	*x = ListLeasesRequest{}
-	mi := &file_conclave_v1_lease_proto_msgTypes[12]
+	mi := &file_conclave_v1_lease_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -846,7 +1031,7 @@ func (x *ListLeasesRequest) String() string {
 func (*ListLeasesRequest) ProtoMessage() {}
 
 func (x *ListLeasesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_v1_lease_proto_msgTypes[12]
+	mi := &file_conclave_v1_lease_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -859,7 +1044,7 @@ func (x *ListLeasesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListLeasesRequest.ProtoReflect.Descriptor instead.
 func (*ListLeasesRequest) Descriptor() ([]byte, []int) {
-	return file_conclave_v1_lease_proto_rawDescGZIP(), []int{12}
+	return file_conclave_v1_lease_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *ListLeasesRequest) GetNamespace() string {
@@ -893,7 +1078,7 @@ type ListLeasesResponse struct {
 
 func (x *ListLeasesResponse) Reset() {
 	*x = ListLeasesResponse{}
-	mi := &file_conclave_v1_lease_proto_msgTypes[13]
+	mi := &file_conclave_v1_lease_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -905,7 +1090,7 @@ func (x *ListLeasesResponse) String() string {
 func (*ListLeasesResponse) ProtoMessage() {}
 
 func (x *ListLeasesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_v1_lease_proto_msgTypes[13]
+	mi := &file_conclave_v1_lease_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -918,7 +1103,7 @@ func (x *ListLeasesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListLeasesResponse.ProtoReflect.Descriptor instead.
 func (*ListLeasesResponse) Descriptor() ([]byte, []int) {
-	return file_conclave_v1_lease_proto_rawDescGZIP(), []int{13}
+	return file_conclave_v1_lease_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *ListLeasesResponse) GetLeases() []*Lease {
@@ -947,7 +1132,7 @@ type WatchLeaseRequest struct {
 
 func (x *WatchLeaseRequest) Reset() {
 	*x = WatchLeaseRequest{}
-	mi := &file_conclave_v1_lease_proto_msgTypes[14]
+	mi := &file_conclave_v1_lease_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -959,7 +1144,7 @@ func (x *WatchLeaseRequest) String() string {
 func (*WatchLeaseRequest) ProtoMessage() {}
 
 func (x *WatchLeaseRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_v1_lease_proto_msgTypes[14]
+	mi := &file_conclave_v1_lease_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -972,7 +1157,7 @@ func (x *WatchLeaseRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchLeaseRequest.ProtoReflect.Descriptor instead.
 func (*WatchLeaseRequest) Descriptor() ([]byte, []int) {
-	return file_conclave_v1_lease_proto_rawDescGZIP(), []int{14}
+	return file_conclave_v1_lease_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *WatchLeaseRequest) GetNamespace() string {
@@ -1016,7 +1201,7 @@ type Presence struct {
 
 func (x *Presence) Reset() {
 	*x = Presence{}
-	mi := &file_conclave_v1_lease_proto_msgTypes[15]
+	mi := &file_conclave_v1_lease_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1028,7 +1213,7 @@ func (x *Presence) String() string {
 func (*Presence) ProtoMessage() {}
 
 func (x *Presence) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_v1_lease_proto_msgTypes[15]
+	mi := &file_conclave_v1_lease_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1041,7 +1226,7 @@ func (x *Presence) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Presence.ProtoReflect.Descriptor instead.
 func (*Presence) Descriptor() ([]byte, []int) {
-	return file_conclave_v1_lease_proto_rawDescGZIP(), []int{15}
+	return file_conclave_v1_lease_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *Presence) GetId() uint64 {
@@ -1093,7 +1278,7 @@ type WatchLeaseResponse struct {
 
 func (x *WatchLeaseResponse) Reset() {
 	*x = WatchLeaseResponse{}
-	mi := &file_conclave_v1_lease_proto_msgTypes[16]
+	mi := &file_conclave_v1_lease_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1105,7 +1290,7 @@ func (x *WatchLeaseResponse) String() string {
 func (*WatchLeaseResponse) ProtoMessage() {}
 
 func (x *WatchLeaseResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_v1_lease_proto_msgTypes[16]
+	mi := &file_conclave_v1_lease_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1118,7 +1303,7 @@ func (x *WatchLeaseResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchLeaseResponse.ProtoReflect.Descriptor instead.
 func (*WatchLeaseResponse) Descriptor() ([]byte, []int) {
-	return file_conclave_v1_lease_proto_rawDescGZIP(), []int{16}
+	return file_conclave_v1_lease_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *WatchLeaseResponse) GetLost() []*Lost {
@@ -1157,7 +1342,7 @@ type Attachment struct {
 
 func (x *Attachment) Reset() {
 	*x = Attachment{}
-	mi := &file_conclave_v1_lease_proto_msgTypes[17]
+	mi := &file_conclave_v1_lease_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1169,7 +1354,7 @@ func (x *Attachment) String() string {
 func (*Attachment) ProtoMessage() {}
 
 func (x *Attachment) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_v1_lease_proto_msgTypes[17]
+	mi := &file_conclave_v1_lease_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1182,7 +1367,7 @@ func (x *Attachment) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Attachment.ProtoReflect.Descriptor instead.
 func (*Attachment) Descriptor() ([]byte, []int) {
-	return file_conclave_v1_lease_proto_rawDescGZIP(), []int{17}
+	return file_conclave_v1_lease_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *Attachment) GetNode() string {
@@ -1214,7 +1399,17 @@ const file_conclave_v1_lease_proto_rawDesc = "" +
 	"\x14CancelRequestRequest\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x120\n" +
 	"\arequest\x18\x02 \x01(\v2\x16.conclave.v1.RequestIdR\arequest\"\x17\n" +
-	"\x15CancelRequestResponse\"\xd7\x01\n" +
+	"\x15CancelRequestResponse\"\x99\x01\n" +
+	"\x16ExtendTimeLimitRequest\x12\x1c\n" +
+	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x125\n" +
+	"\n" +
+	"request_id\x18\x02 \x01(\v2\x16.conclave.v1.RequestIdR\trequestId\x12*\n" +
+	"\x06grants\x18\x03 \x03(\v2\x12.conclave.v1.GrantR\x06grants\"\x19\n" +
+	"\x17ExtendTimeLimitResponse\"N\n" +
+	"\x13AbandonLeaseRequest\x12\x1c\n" +
+	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x19\n" +
+	"\blease_id\x18\x02 \x01(\x03R\aleaseId\"\x16\n" +
+	"\x14AbandonLeaseResponse\"\xd7\x01\n" +
 	"\x11GrantLeaseRequest\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x125\n" +
 	"\n" +
@@ -1300,14 +1495,16 @@ const file_conclave_v1_lease_proto_rawDesc = "" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x1b\n" +
 	"\tonly_node\x18\x02 \x01(\bR\bonlyNode\x12\x1d\n" +
 	"\n" +
-	"cluster_id\x18\x03 \x01(\x04R\tclusterId2\xc9\x04\n" +
+	"cluster_id\x18\x03 \x01(\x04R\tclusterId2\xfc\x05\n" +
 	"\fLeaseService\x12M\n" +
 	"\n" +
 	"GrantLease\x12\x1e.conclave.v1.GrantLeaseRequest\x1a\x1f.conclave.v1.GrantLeaseResponse\x12P\n" +
 	"\vRevokeLease\x12\x1f.conclave.v1.RevokeLeaseRequest\x1a .conclave.v1.RevokeLeaseResponse\x12M\n" +
 	"\n" +
 	"RenewLease\x12\x1e.conclave.v1.RenewLeaseRequest\x1a\x1f.conclave.v1.RenewLeaseResponse\x12V\n" +
-	"\rCancelRequest\x12!.conclave.v1.CancelRequestRequest\x1a\".conclave.v1.CancelRequestResponse\x12L\n" +
+	"\rCancelRequest\x12!.conclave.v1.CancelRequestRequest\x1a\".conclave.v1.CancelRequestResponse\x12\\\n" +
+	"\x0fExtendTimeLimit\x12#.conclave.v1.ExtendTimeLimitRequest\x1a$.conclave.v1.ExtendTimeLimitResponse\x12S\n" +
+	"\fAbandonLease\x12 .conclave.v1.AbandonLeaseRequest\x1a!.conclave.v1.AbandonLeaseResponse\x12L\n" +
 	"\bGetLease\x12\x1c.conclave.v1.GetLeaseRequest\x1a\x1d.conclave.v1.GetLeaseResponse\"\x03\x90\x02\x01\x12R\n" +
 	"\n" +
 	"ListLeases\x12\x1e.conclave.v1.ListLeasesRequest\x1a\x1f.conclave.v1.ListLeasesResponse\"\x03\x90\x02\x01\x12O\n" +
@@ -1328,75 +1525,85 @@ func file_conclave_v1_lease_proto_rawDescGZIP() []byte {
 	return file_conclave_v1_lease_proto_rawDescData
 }
 
-var file_conclave_v1_lease_proto_msgTypes = make([]protoimpl.MessageInfo, 18)
+var file_conclave_v1_lease_proto_msgTypes = make([]protoimpl.MessageInfo, 22)
 var file_conclave_v1_lease_proto_goTypes = []any{
-	(*CancelRequestRequest)(nil),  // 0: conclave.v1.CancelRequestRequest
-	(*CancelRequestResponse)(nil), // 1: conclave.v1.CancelRequestResponse
-	(*GrantLeaseRequest)(nil),     // 2: conclave.v1.GrantLeaseRequest
-	(*GrantLeaseResponse)(nil),    // 3: conclave.v1.GrantLeaseResponse
-	(*RevokeLeaseRequest)(nil),    // 4: conclave.v1.RevokeLeaseRequest
-	(*RevokeLeaseResponse)(nil),   // 5: conclave.v1.RevokeLeaseResponse
-	(*RenewLeaseRequest)(nil),     // 6: conclave.v1.RenewLeaseRequest
-	(*RenewLeaseResponse)(nil),    // 7: conclave.v1.RenewLeaseResponse
-	(*GrantCheck)(nil),            // 8: conclave.v1.GrantCheck
-	(*Lease)(nil),                 // 9: conclave.v1.Lease
-	(*GetLeaseRequest)(nil),       // 10: conclave.v1.GetLeaseRequest
-	(*GetLeaseResponse)(nil),      // 11: conclave.v1.GetLeaseResponse
-	(*ListLeasesRequest)(nil),     // 12: conclave.v1.ListLeasesRequest
-	(*ListLeasesResponse)(nil),    // 13: conclave.v1.ListLeasesResponse
-	(*WatchLeaseRequest)(nil),     // 14: conclave.v1.WatchLeaseRequest
-	(*Presence)(nil),              // 15: conclave.v1.Presence
-	(*WatchLeaseResponse)(nil),    // 16: conclave.v1.WatchLeaseResponse
-	(*Attachment)(nil),            // 17: conclave.v1.Attachment
-	(*RequestId)(nil),             // 18: conclave.v1.RequestId
-	(*durationpb.Duration)(nil),   // 19: google.protobuf.Duration
-	(*Card)(nil),                  // 20: conclave.v1.Card
-	(*Grant)(nil),                 // 21: conclave.v1.Grant
-	(*Lost)(nil),                  // 22: conclave.v1.Lost
+	(*CancelRequestRequest)(nil),    // 0: conclave.v1.CancelRequestRequest
+	(*CancelRequestResponse)(nil),   // 1: conclave.v1.CancelRequestResponse
+	(*ExtendTimeLimitRequest)(nil),  // 2: conclave.v1.ExtendTimeLimitRequest
+	(*ExtendTimeLimitResponse)(nil), // 3: conclave.v1.ExtendTimeLimitResponse
+	(*AbandonLeaseRequest)(nil),     // 4: conclave.v1.AbandonLeaseRequest
+	(*AbandonLeaseResponse)(nil),    // 5: conclave.v1.AbandonLeaseResponse
+	(*GrantLeaseRequest)(nil),       // 6: conclave.v1.GrantLeaseRequest
+	(*GrantLeaseResponse)(nil),      // 7: conclave.v1.GrantLeaseResponse
+	(*RevokeLeaseRequest)(nil),      // 8: conclave.v1.RevokeLeaseRequest
+	(*RevokeLeaseResponse)(nil),     // 9: conclave.v1.RevokeLeaseResponse
+	(*RenewLeaseRequest)(nil),       // 10: conclave.v1.RenewLeaseRequest
+	(*RenewLeaseResponse)(nil),      // 11: conclave.v1.RenewLeaseResponse
+	(*GrantCheck)(nil),              // 12: conclave.v1.GrantCheck
+	(*Lease)(nil),                   // 13: conclave.v1.Lease
+	(*GetLeaseRequest)(nil),         // 14: conclave.v1.GetLeaseRequest
+	(*GetLeaseResponse)(nil),        // 15: conclave.v1.GetLeaseResponse
+	(*ListLeasesRequest)(nil),       // 16: conclave.v1.ListLeasesRequest
+	(*ListLeasesResponse)(nil),      // 17: conclave.v1.ListLeasesResponse
+	(*WatchLeaseRequest)(nil),       // 18: conclave.v1.WatchLeaseRequest
+	(*Presence)(nil),                // 19: conclave.v1.Presence
+	(*WatchLeaseResponse)(nil),      // 20: conclave.v1.WatchLeaseResponse
+	(*Attachment)(nil),              // 21: conclave.v1.Attachment
+	(*RequestId)(nil),               // 22: conclave.v1.RequestId
+	(*Grant)(nil),                   // 23: conclave.v1.Grant
+	(*durationpb.Duration)(nil),     // 24: google.protobuf.Duration
+	(*Card)(nil),                    // 25: conclave.v1.Card
+	(*Lost)(nil),                    // 26: conclave.v1.Lost
 }
 var file_conclave_v1_lease_proto_depIdxs = []int32{
-	18, // 0: conclave.v1.CancelRequestRequest.request:type_name -> conclave.v1.RequestId
-	18, // 1: conclave.v1.GrantLeaseRequest.request_id:type_name -> conclave.v1.RequestId
-	19, // 2: conclave.v1.GrantLeaseRequest.ttl:type_name -> google.protobuf.Duration
-	20, // 3: conclave.v1.GrantLeaseRequest.card:type_name -> conclave.v1.Card
-	19, // 4: conclave.v1.GrantLeaseResponse.ttl:type_name -> google.protobuf.Duration
-	18, // 5: conclave.v1.RevokeLeaseRequest.request_id:type_name -> conclave.v1.RequestId
-	21, // 6: conclave.v1.RenewLeaseRequest.check:type_name -> conclave.v1.Grant
-	19, // 7: conclave.v1.RenewLeaseResponse.ttl:type_name -> google.protobuf.Duration
-	8,  // 8: conclave.v1.RenewLeaseResponse.checked:type_name -> conclave.v1.GrantCheck
-	22, // 9: conclave.v1.GrantCheck.lost:type_name -> conclave.v1.Lost
-	19, // 10: conclave.v1.Lease.ttl:type_name -> google.protobuf.Duration
-	19, // 11: conclave.v1.Lease.remaining:type_name -> google.protobuf.Duration
-	20, // 12: conclave.v1.Lease.card:type_name -> conclave.v1.Card
-	19, // 13: conclave.v1.Lease.release_on_disconnect:type_name -> google.protobuf.Duration
-	21, // 14: conclave.v1.GetLeaseRequest.check:type_name -> conclave.v1.Grant
-	9,  // 15: conclave.v1.GetLeaseResponse.lease:type_name -> conclave.v1.Lease
-	8,  // 16: conclave.v1.GetLeaseResponse.checked:type_name -> conclave.v1.GrantCheck
-	21, // 17: conclave.v1.GetLeaseResponse.grants:type_name -> conclave.v1.Grant
-	9,  // 18: conclave.v1.ListLeasesResponse.leases:type_name -> conclave.v1.Lease
-	15, // 19: conclave.v1.WatchLeaseRequest.presence:type_name -> conclave.v1.Presence
-	19, // 20: conclave.v1.Presence.release_on_disconnect:type_name -> google.protobuf.Duration
-	22, // 21: conclave.v1.WatchLeaseResponse.lost:type_name -> conclave.v1.Lost
-	17, // 22: conclave.v1.WatchLeaseResponse.attached:type_name -> conclave.v1.Attachment
-	2,  // 23: conclave.v1.LeaseService.GrantLease:input_type -> conclave.v1.GrantLeaseRequest
-	4,  // 24: conclave.v1.LeaseService.RevokeLease:input_type -> conclave.v1.RevokeLeaseRequest
-	6,  // 25: conclave.v1.LeaseService.RenewLease:input_type -> conclave.v1.RenewLeaseRequest
-	0,  // 26: conclave.v1.LeaseService.CancelRequest:input_type -> conclave.v1.CancelRequestRequest
-	10, // 27: conclave.v1.LeaseService.GetLease:input_type -> conclave.v1.GetLeaseRequest
-	12, // 28: conclave.v1.LeaseService.ListLeases:input_type -> conclave.v1.ListLeasesRequest
-	14, // 29: conclave.v1.LeaseService.WatchLease:input_type -> conclave.v1.WatchLeaseRequest
-	3,  // 30: conclave.v1.LeaseService.GrantLease:output_type -> conclave.v1.GrantLeaseResponse
-	5,  // 31: conclave.v1.LeaseService.RevokeLease:output_type -> conclave.v1.RevokeLeaseResponse
-	7,  // 32: conclave.v1.LeaseService.RenewLease:output_type -> conclave.v1.RenewLeaseResponse
-	1,  // 33: conclave.v1.LeaseService.CancelRequest:output_type -> conclave.v1.CancelRequestResponse
-	11, // 34: conclave.v1.LeaseService.GetLease:output_type -> conclave.v1.GetLeaseResponse
-	13, // 35: conclave.v1.LeaseService.ListLeases:output_type -> conclave.v1.ListLeasesResponse
-	16, // 36: conclave.v1.LeaseService.WatchLease:output_type -> conclave.v1.WatchLeaseResponse
-	30, // [30:37] is the sub-list for method output_type
-	23, // [23:30] is the sub-list for method input_type
-	23, // [23:23] is the sub-list for extension type_name
-	23, // [23:23] is the sub-list for extension extendee
-	0,  // [0:23] is the sub-list for field type_name
+	22, // 0: conclave.v1.CancelRequestRequest.request:type_name -> conclave.v1.RequestId
+	22, // 1: conclave.v1.ExtendTimeLimitRequest.request_id:type_name -> conclave.v1.RequestId
+	23, // 2: conclave.v1.ExtendTimeLimitRequest.grants:type_name -> conclave.v1.Grant
+	22, // 3: conclave.v1.GrantLeaseRequest.request_id:type_name -> conclave.v1.RequestId
+	24, // 4: conclave.v1.GrantLeaseRequest.ttl:type_name -> google.protobuf.Duration
+	25, // 5: conclave.v1.GrantLeaseRequest.card:type_name -> conclave.v1.Card
+	24, // 6: conclave.v1.GrantLeaseResponse.ttl:type_name -> google.protobuf.Duration
+	22, // 7: conclave.v1.RevokeLeaseRequest.request_id:type_name -> conclave.v1.RequestId
+	23, // 8: conclave.v1.RenewLeaseRequest.check:type_name -> conclave.v1.Grant
+	24, // 9: conclave.v1.RenewLeaseResponse.ttl:type_name -> google.protobuf.Duration
+	12, // 10: conclave.v1.RenewLeaseResponse.checked:type_name -> conclave.v1.GrantCheck
+	26, // 11: conclave.v1.GrantCheck.lost:type_name -> conclave.v1.Lost
+	24, // 12: conclave.v1.Lease.ttl:type_name -> google.protobuf.Duration
+	24, // 13: conclave.v1.Lease.remaining:type_name -> google.protobuf.Duration
+	25, // 14: conclave.v1.Lease.card:type_name -> conclave.v1.Card
+	24, // 15: conclave.v1.Lease.release_on_disconnect:type_name -> google.protobuf.Duration
+	23, // 16: conclave.v1.GetLeaseRequest.check:type_name -> conclave.v1.Grant
+	13, // 17: conclave.v1.GetLeaseResponse.lease:type_name -> conclave.v1.Lease
+	12, // 18: conclave.v1.GetLeaseResponse.checked:type_name -> conclave.v1.GrantCheck
+	23, // 19: conclave.v1.GetLeaseResponse.grants:type_name -> conclave.v1.Grant
+	13, // 20: conclave.v1.ListLeasesResponse.leases:type_name -> conclave.v1.Lease
+	19, // 21: conclave.v1.WatchLeaseRequest.presence:type_name -> conclave.v1.Presence
+	24, // 22: conclave.v1.Presence.release_on_disconnect:type_name -> google.protobuf.Duration
+	26, // 23: conclave.v1.WatchLeaseResponse.lost:type_name -> conclave.v1.Lost
+	21, // 24: conclave.v1.WatchLeaseResponse.attached:type_name -> conclave.v1.Attachment
+	6,  // 25: conclave.v1.LeaseService.GrantLease:input_type -> conclave.v1.GrantLeaseRequest
+	8,  // 26: conclave.v1.LeaseService.RevokeLease:input_type -> conclave.v1.RevokeLeaseRequest
+	10, // 27: conclave.v1.LeaseService.RenewLease:input_type -> conclave.v1.RenewLeaseRequest
+	0,  // 28: conclave.v1.LeaseService.CancelRequest:input_type -> conclave.v1.CancelRequestRequest
+	2,  // 29: conclave.v1.LeaseService.ExtendTimeLimit:input_type -> conclave.v1.ExtendTimeLimitRequest
+	4,  // 30: conclave.v1.LeaseService.AbandonLease:input_type -> conclave.v1.AbandonLeaseRequest
+	14, // 31: conclave.v1.LeaseService.GetLease:input_type -> conclave.v1.GetLeaseRequest
+	16, // 32: conclave.v1.LeaseService.ListLeases:input_type -> conclave.v1.ListLeasesRequest
+	18, // 33: conclave.v1.LeaseService.WatchLease:input_type -> conclave.v1.WatchLeaseRequest
+	7,  // 34: conclave.v1.LeaseService.GrantLease:output_type -> conclave.v1.GrantLeaseResponse
+	9,  // 35: conclave.v1.LeaseService.RevokeLease:output_type -> conclave.v1.RevokeLeaseResponse
+	11, // 36: conclave.v1.LeaseService.RenewLease:output_type -> conclave.v1.RenewLeaseResponse
+	1,  // 37: conclave.v1.LeaseService.CancelRequest:output_type -> conclave.v1.CancelRequestResponse
+	3,  // 38: conclave.v1.LeaseService.ExtendTimeLimit:output_type -> conclave.v1.ExtendTimeLimitResponse
+	5,  // 39: conclave.v1.LeaseService.AbandonLease:output_type -> conclave.v1.AbandonLeaseResponse
+	15, // 40: conclave.v1.LeaseService.GetLease:output_type -> conclave.v1.GetLeaseResponse
+	17, // 41: conclave.v1.LeaseService.ListLeases:output_type -> conclave.v1.ListLeasesResponse
+	20, // 42: conclave.v1.LeaseService.WatchLease:output_type -> conclave.v1.WatchLeaseResponse
+	34, // [34:43] is the sub-list for method output_type
+	25, // [25:34] is the sub-list for method input_type
+	25, // [25:25] is the sub-list for extension type_name
+	25, // [25:25] is the sub-list for extension extendee
+	0,  // [0:25] is the sub-list for field type_name
 }
 
 func init() { file_conclave_v1_lease_proto_init() }
@@ -1411,7 +1618,7 @@ func file_conclave_v1_lease_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_conclave_v1_lease_proto_rawDesc), len(file_conclave_v1_lease_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   18,
+			NumMessages:   22,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -45,7 +45,10 @@ type AcquireMutexRequest struct {
 	// The request is a holder of its own: it waits for the other requests of its session as for those of any other,
 	// and is reentrant only for a hold in keeps. It needs a request_id, by which CancelRequest cancels it.
 	// Otherwise the session is the holder, and its second request fails.
-	Separate      bool `protobuf:"varint,11,opt,name=separate,proto3" json:"separate,omitempty"`
+	Separate bool `protobuf:"varint,11,opt,name=separate,proto3" json:"separate,omitempty"`
+	// The hold is broken this long after its grant or its last ExtendTimeLimit; at least 100 ms. Absent: no limit.
+	// A re-entry keeps the limit of its hold, and fails if it names another.
+	TimeLimit     *durationpb.Duration `protobuf:"bytes,12,opt,name=time_limit,json=timeLimit,proto3" json:"time_limit,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -157,6 +160,13 @@ func (x *AcquireMutexRequest) GetSeparate() bool {
 	return false
 }
 
+func (x *AcquireMutexRequest) GetTimeLimit() *durationpb.Duration {
+	if x != nil {
+		return x.TimeLimit
+	}
+	return nil
+}
+
 type AcquireMutexResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Token int64                  `protobuf:"varint,1,opt,name=token,proto3" json:"token,omitempty"`
@@ -165,7 +175,9 @@ type AcquireMutexResponse struct {
 	// The place in line that it waited in; 0 if it did not wait.
 	Ticket int64 `protobuf:"varint,3,opt,name=ticket,proto3" json:"ticket,omitempty"`
 	// This is the stored response to a retry, and the grant has ended since. GetLease can tell why.
-	Lost          bool `protobuf:"varint,4,opt,name=lost,proto3" json:"lost,omitempty"`
+	Lost bool `protobuf:"varint,4,opt,name=lost,proto3" json:"lost,omitempty"`
+	// That of the request. A node of 0.7.0 drops the field from a binary request, so check it.
+	TimeLimit     *durationpb.Duration `protobuf:"bytes,5,opt,name=time_limit,json=timeLimit,proto3" json:"time_limit,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -226,6 +238,13 @@ func (x *AcquireMutexResponse) GetLost() bool {
 		return x.Lost
 	}
 	return false
+}
+
+func (x *AcquireMutexResponse) GetTimeLimit() *durationpb.Duration {
+	if x != nil {
+		return x.TimeLimit
+	}
+	return nil
 }
 
 type ReleaseMutexRequest struct {
@@ -642,7 +661,8 @@ type MutexHold struct {
 	DelayedFor *durationpb.Duration `protobuf:"bytes,8,opt,name=delayed_for,json=delayedFor,proto3" json:"delayed_for,omitempty"`
 	// The mutexes for which somebody waits who keeps the hold until then, as AcquireMutexRequest.keeps
 	// says. ListMutexes leaves them out.
-	WaitsFor      []string `protobuf:"bytes,9,rep,name=waits_for,json=waitsFor,proto3" json:"waits_for,omitempty"`
+	WaitsFor      []string   `protobuf:"bytes,9,rep,name=waits_for,json=waitsFor,proto3" json:"waits_for,omitempty"`
+	TimeLimit     *TimeLimit `protobuf:"bytes,10,opt,name=time_limit,json=timeLimit,proto3" json:"time_limit,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -740,6 +760,13 @@ func (x *MutexHold) GetWaitsFor() []string {
 	return nil
 }
 
+func (x *MutexHold) GetTimeLimit() *TimeLimit {
+	if x != nil {
+		return x.TimeLimit
+	}
+	return nil
+}
+
 // MutexWaiter is one place in line.
 type MutexWaiter struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
@@ -827,7 +854,9 @@ type MutexBreak struct {
 	At     *timestamppb.Timestamp `protobuf:"bytes,4,opt,name=at,proto3" json:"at,omitempty"`
 	Holder *Card                  `protobuf:"bytes,5,opt,name=holder,proto3" json:"holder,omitempty"`
 	// The authenticated user who broke it; empty without authentication.
-	User          string `protobuf:"bytes,6,opt,name=user,proto3" json:"user,omitempty"`
+	User string `protobuf:"bytes,6,opt,name=user,proto3" json:"user,omitempty"`
+	// The hold has reached its time limit, so there is no actor.
+	TimedOut      bool `protobuf:"varint,7,opt,name=timed_out,json=timedOut,proto3" json:"timed_out,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -902,6 +931,13 @@ func (x *MutexBreak) GetUser() string {
 		return x.User
 	}
 	return ""
+}
+
+func (x *MutexBreak) GetTimedOut() bool {
+	if x != nil {
+		return x.TimedOut
+	}
+	return false
 }
 
 // Mutex describes a mutex to people.
@@ -1348,6 +1384,7 @@ type AcquireLocksRequest struct {
 	Card          *Card                `protobuf:"bytes,9,opt,name=card,proto3" json:"card,omitempty"`
 	Keeps         []*HoldRef           `protobuf:"bytes,10,rep,name=keeps,proto3" json:"keeps,omitempty"`
 	Separate      bool                 `protobuf:"varint,11,opt,name=separate,proto3" json:"separate,omitempty"`
+	TimeLimit     *durationpb.Duration `protobuf:"bytes,12,opt,name=time_limit,json=timeLimit,proto3" json:"time_limit,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1459,6 +1496,13 @@ func (x *AcquireLocksRequest) GetSeparate() bool {
 	return false
 }
 
+func (x *AcquireLocksRequest) GetTimeLimit() *durationpb.Duration {
+	if x != nil {
+		return x.TimeLimit
+	}
+	return nil
+}
+
 type AcquireLocksResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Token int64                  `protobuf:"varint,1,opt,name=token,proto3" json:"token,omitempty"`
@@ -1467,7 +1511,9 @@ type AcquireLocksResponse struct {
 	// The place in line that it waited in; 0 if it did not wait.
 	Ticket int64 `protobuf:"varint,3,opt,name=ticket,proto3" json:"ticket,omitempty"`
 	// As for AcquireMutex, if any of the holds has ended.
-	Lost          bool `protobuf:"varint,4,opt,name=lost,proto3" json:"lost,omitempty"`
+	Lost bool `protobuf:"varint,4,opt,name=lost,proto3" json:"lost,omitempty"`
+	// As for AcquireMutex.
+	TimeLimit     *durationpb.Duration `protobuf:"bytes,5,opt,name=time_limit,json=timeLimit,proto3" json:"time_limit,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1528,6 +1574,13 @@ func (x *AcquireLocksResponse) GetLost() bool {
 		return x.Lost
 	}
 	return false
+}
+
+func (x *AcquireLocksResponse) GetTimeLimit() *durationpb.Duration {
+	if x != nil {
+		return x.TimeLimit
+	}
+	return nil
 }
 
 type ReleaseLocksRequest struct {
@@ -2057,7 +2110,7 @@ var File_conclave_v1_mutex_proto protoreflect.FileDescriptor
 
 const file_conclave_v1_mutex_proto_rawDesc = "" +
 	"\n" +
-	"\x17conclave/v1/mutex.proto\x12\vconclave.v1\x1a\x17conclave/v1/types.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xb2\x03\n" +
+	"\x17conclave/v1/mutex.proto\x12\vconclave.v1\x1a\x17conclave/v1/types.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xec\x03\n" +
 	"\x13AcquireMutexRequest\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x125\n" +
 	"\n" +
@@ -2072,12 +2125,16 @@ const file_conclave_v1_mutex_proto_rawDesc = "" +
 	"\x04card\x18\t \x01(\v2\x11.conclave.v1.CardR\x04card\x12*\n" +
 	"\x05keeps\x18\n" +
 	" \x03(\v2\x14.conclave.v1.HoldRefR\x05keeps\x12\x1a\n" +
-	"\bseparate\x18\v \x01(\bR\bseparate\"n\n" +
+	"\bseparate\x18\v \x01(\bR\bseparate\x128\n" +
+	"\n" +
+	"time_limit\x18\f \x01(\v2\x19.google.protobuf.DurationR\ttimeLimit\"\xa8\x01\n" +
 	"\x14AcquireMutexResponse\x12\x14\n" +
 	"\x05token\x18\x01 \x01(\x03R\x05token\x12\x14\n" +
 	"\x05count\x18\x02 \x01(\x03R\x05count\x12\x16\n" +
 	"\x06ticket\x18\x03 \x01(\x03R\x06ticket\x12\x12\n" +
-	"\x04lost\x18\x04 \x01(\bR\x04lost\"\x94\x01\n" +
+	"\x04lost\x18\x04 \x01(\bR\x04lost\x128\n" +
+	"\n" +
+	"time_limit\x18\x05 \x01(\v2\x19.google.protobuf.DurationR\ttimeLimit\"\x94\x01\n" +
 	"\x13ReleaseMutexRequest\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x125\n" +
 	"\n" +
@@ -2109,7 +2166,7 @@ const file_conclave_v1_mutex_proto_rawDesc = "" +
 	"\x12BreakMutexResponse\x12\x1a\n" +
 	"\brevision\x18\x01 \x01(\x03R\brevision\x12!\n" +
 	"\fbroken_token\x18\x02 \x01(\x03R\vbrokenToken\x12)\n" +
-	"\x06holder\x18\x03 \x01(\v2\x11.conclave.v1.CardR\x06holder\"\xb6\x02\n" +
+	"\x06holder\x18\x03 \x01(\v2\x11.conclave.v1.CardR\x06holder\"\xed\x02\n" +
 	"\tMutexHold\x12\x14\n" +
 	"\x05token\x18\x01 \x01(\x03R\x05token\x12\x19\n" +
 	"\blease_id\x18\x02 \x01(\x03R\aleaseId\x12\x14\n" +
@@ -2121,13 +2178,16 @@ const file_conclave_v1_mutex_proto_rawDesc = "" +
 	"\x04slot\x18\a \x01(\rR\x04slot\x12:\n" +
 	"\vdelayed_for\x18\b \x01(\v2\x19.google.protobuf.DurationR\n" +
 	"delayedFor\x12\x1b\n" +
-	"\twaits_for\x18\t \x03(\tR\bwaitsFor\"\xb0\x01\n" +
+	"\twaits_for\x18\t \x03(\tR\bwaitsFor\x125\n" +
+	"\n" +
+	"time_limit\x18\n" +
+	" \x01(\v2\x16.conclave.v1.TimeLimitR\ttimeLimit\"\xb0\x01\n" +
 	"\vMutexWaiter\x12\x1a\n" +
 	"\bposition\x18\x01 \x01(\x03R\bposition\x12\x16\n" +
 	"\x06ticket\x18\x02 \x01(\x03R\x06ticket\x12\x19\n" +
 	"\blease_id\x18\x03 \x01(\x03R\aleaseId\x12%\n" +
 	"\x04card\x18\x04 \x01(\v2\x11.conclave.v1.CardR\x04card\x12+\n" +
-	"\x05parts\x18\x05 \x03(\v2\x15.conclave.v1.LockPartR\x05parts\"\xbb\x01\n" +
+	"\x05parts\x18\x05 \x03(\v2\x15.conclave.v1.LockPartR\x05parts\"\xd8\x01\n" +
 	"\n" +
 	"MutexBreak\x12\x14\n" +
 	"\x05token\x18\x01 \x01(\x03R\x05token\x12\x14\n" +
@@ -2135,7 +2195,8 @@ const file_conclave_v1_mutex_proto_rawDesc = "" +
 	"\x06reason\x18\x03 \x01(\tR\x06reason\x12*\n" +
 	"\x02at\x18\x04 \x01(\v2\x1a.google.protobuf.TimestampR\x02at\x12)\n" +
 	"\x06holder\x18\x05 \x01(\v2\x11.conclave.v1.CardR\x06holder\x12\x12\n" +
-	"\x04user\x18\x06 \x01(\tR\x04user\"\xf4\x02\n" +
+	"\x04user\x18\x06 \x01(\tR\x04user\x12\x1b\n" +
+	"\ttimed_out\x18\a \x01(\bR\btimedOut\"\xf4\x02\n" +
 	"\x05Mutex\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12*\n" +
 	"\x04hold\x18\x02 \x01(\v2\x16.conclave.v1.MutexHoldR\x04hold\x122\n" +
@@ -2171,7 +2232,7 @@ const file_conclave_v1_mutex_proto_rawDesc = "" +
 	"\x04room\x18\x03 \x01(\x03R\x04room\x12\x1e\n" +
 	"\n" +
 	"upgradable\x18\x04 \x01(\bR\n" +
-	"upgradable\"\xbf\x03\n" +
+	"upgradable\"\xf9\x03\n" +
 	"\x13AcquireLocksRequest\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x125\n" +
 	"\n" +
@@ -2186,12 +2247,16 @@ const file_conclave_v1_mutex_proto_rawDesc = "" +
 	"\x04card\x18\t \x01(\v2\x11.conclave.v1.CardR\x04card\x12*\n" +
 	"\x05keeps\x18\n" +
 	" \x03(\v2\x14.conclave.v1.HoldRefR\x05keeps\x12\x1a\n" +
-	"\bseparate\x18\v \x01(\bR\bseparate\"n\n" +
+	"\bseparate\x18\v \x01(\bR\bseparate\x128\n" +
+	"\n" +
+	"time_limit\x18\f \x01(\v2\x19.google.protobuf.DurationR\ttimeLimit\"\xa8\x01\n" +
 	"\x14AcquireLocksResponse\x12\x14\n" +
 	"\x05token\x18\x01 \x01(\x03R\x05token\x12\x14\n" +
 	"\x05slots\x18\x02 \x03(\rR\x05slots\x12\x16\n" +
 	"\x06ticket\x18\x03 \x01(\x03R\x06ticket\x12\x12\n" +
-	"\x04lost\x18\x04 \x01(\bR\x04lost\"\x96\x01\n" +
+	"\x04lost\x18\x04 \x01(\bR\x04lost\x128\n" +
+	"\n" +
+	"time_limit\x18\x05 \x01(\v2\x19.google.protobuf.DurationR\ttimeLimit\"\x96\x01\n" +
 	"\x13ReleaseLocksRequest\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x125\n" +
 	"\n" +
@@ -2294,7 +2359,8 @@ var file_conclave_v1_mutex_proto_goTypes = []any{
 	(*durationpb.Duration)(nil),   // 28: google.protobuf.Duration
 	(*Card)(nil),                  // 29: conclave.v1.Card
 	(*HoldRef)(nil),               // 30: conclave.v1.HoldRef
-	(*timestamppb.Timestamp)(nil), // 31: google.protobuf.Timestamp
+	(*TimeLimit)(nil),             // 31: conclave.v1.TimeLimit
+	(*timestamppb.Timestamp)(nil), // 32: google.protobuf.Timestamp
 }
 var file_conclave_v1_mutex_proto_depIdxs = []int32{
 	27, // 0: conclave.v1.AcquireMutexRequest.request_id:type_name -> conclave.v1.RequestId
@@ -2302,66 +2368,71 @@ var file_conclave_v1_mutex_proto_depIdxs = []int32{
 	28, // 2: conclave.v1.AcquireMutexRequest.lock_delay:type_name -> google.protobuf.Duration
 	29, // 3: conclave.v1.AcquireMutexRequest.card:type_name -> conclave.v1.Card
 	30, // 4: conclave.v1.AcquireMutexRequest.keeps:type_name -> conclave.v1.HoldRef
-	27, // 5: conclave.v1.ReleaseMutexRequest.request_id:type_name -> conclave.v1.RequestId
-	27, // 6: conclave.v1.CancelAcquireRequest.request_id:type_name -> conclave.v1.RequestId
-	27, // 7: conclave.v1.BreakMutexRequest.request_id:type_name -> conclave.v1.RequestId
-	29, // 8: conclave.v1.BreakMutexResponse.holder:type_name -> conclave.v1.Card
-	29, // 9: conclave.v1.MutexHold.card:type_name -> conclave.v1.Card
-	28, // 10: conclave.v1.MutexHold.expires_in:type_name -> google.protobuf.Duration
-	28, // 11: conclave.v1.MutexHold.delayed_for:type_name -> google.protobuf.Duration
-	29, // 12: conclave.v1.MutexWaiter.card:type_name -> conclave.v1.Card
-	16, // 13: conclave.v1.MutexWaiter.parts:type_name -> conclave.v1.LockPart
-	31, // 14: conclave.v1.MutexBreak.at:type_name -> google.protobuf.Timestamp
-	29, // 15: conclave.v1.MutexBreak.holder:type_name -> conclave.v1.Card
-	8,  // 16: conclave.v1.Mutex.hold:type_name -> conclave.v1.MutexHold
-	9,  // 17: conclave.v1.Mutex.waiters:type_name -> conclave.v1.MutexWaiter
-	28, // 18: conclave.v1.Mutex.delayed_for:type_name -> google.protobuf.Duration
-	10, // 19: conclave.v1.Mutex.last_break:type_name -> conclave.v1.MutexBreak
-	8,  // 20: conclave.v1.Mutex.sharers:type_name -> conclave.v1.MutexHold
-	11, // 21: conclave.v1.GetMutexResponse.mutex:type_name -> conclave.v1.Mutex
-	11, // 22: conclave.v1.ListMutexesResponse.mutexes:type_name -> conclave.v1.Mutex
-	27, // 23: conclave.v1.AcquireLocksRequest.request_id:type_name -> conclave.v1.RequestId
-	16, // 24: conclave.v1.AcquireLocksRequest.parts:type_name -> conclave.v1.LockPart
-	28, // 25: conclave.v1.AcquireLocksRequest.wait:type_name -> google.protobuf.Duration
-	28, // 26: conclave.v1.AcquireLocksRequest.lock_delay:type_name -> google.protobuf.Duration
-	29, // 27: conclave.v1.AcquireLocksRequest.card:type_name -> conclave.v1.Card
-	30, // 28: conclave.v1.AcquireLocksRequest.keeps:type_name -> conclave.v1.HoldRef
-	27, // 29: conclave.v1.ReleaseLocksRequest.request_id:type_name -> conclave.v1.RequestId
-	30, // 30: conclave.v1.ReleaseLocksRequest.holds:type_name -> conclave.v1.HoldRef
-	30, // 31: conclave.v1.ReleaseLocksResponse.lost:type_name -> conclave.v1.HoldRef
-	27, // 32: conclave.v1.CancelLocksRequest.request_id:type_name -> conclave.v1.RequestId
-	27, // 33: conclave.v1.ChangeLockRequest.request_id:type_name -> conclave.v1.RequestId
-	30, // 34: conclave.v1.ChangeLockRequest.hold:type_name -> conclave.v1.HoldRef
-	28, // 35: conclave.v1.ChangeLockRequest.wait:type_name -> google.protobuf.Duration
-	30, // 36: conclave.v1.ChangeLockRequest.keeps:type_name -> conclave.v1.HoldRef
-	27, // 37: conclave.v1.SetMutexLimitRequest.request_id:type_name -> conclave.v1.RequestId
-	0,  // 38: conclave.v1.MutexService.AcquireMutex:input_type -> conclave.v1.AcquireMutexRequest
-	2,  // 39: conclave.v1.MutexService.ReleaseMutex:input_type -> conclave.v1.ReleaseMutexRequest
-	4,  // 40: conclave.v1.MutexService.CancelAcquire:input_type -> conclave.v1.CancelAcquireRequest
-	6,  // 41: conclave.v1.MutexService.BreakMutex:input_type -> conclave.v1.BreakMutexRequest
-	17, // 42: conclave.v1.MutexService.AcquireLocks:input_type -> conclave.v1.AcquireLocksRequest
-	19, // 43: conclave.v1.MutexService.ReleaseLocks:input_type -> conclave.v1.ReleaseLocksRequest
-	21, // 44: conclave.v1.MutexService.CancelLocks:input_type -> conclave.v1.CancelLocksRequest
-	23, // 45: conclave.v1.MutexService.ChangeLock:input_type -> conclave.v1.ChangeLockRequest
-	25, // 46: conclave.v1.MutexService.SetMutexLimit:input_type -> conclave.v1.SetMutexLimitRequest
-	12, // 47: conclave.v1.MutexService.GetMutex:input_type -> conclave.v1.GetMutexRequest
-	14, // 48: conclave.v1.MutexService.ListMutexes:input_type -> conclave.v1.ListMutexesRequest
-	1,  // 49: conclave.v1.MutexService.AcquireMutex:output_type -> conclave.v1.AcquireMutexResponse
-	3,  // 50: conclave.v1.MutexService.ReleaseMutex:output_type -> conclave.v1.ReleaseMutexResponse
-	5,  // 51: conclave.v1.MutexService.CancelAcquire:output_type -> conclave.v1.CancelAcquireResponse
-	7,  // 52: conclave.v1.MutexService.BreakMutex:output_type -> conclave.v1.BreakMutexResponse
-	18, // 53: conclave.v1.MutexService.AcquireLocks:output_type -> conclave.v1.AcquireLocksResponse
-	20, // 54: conclave.v1.MutexService.ReleaseLocks:output_type -> conclave.v1.ReleaseLocksResponse
-	22, // 55: conclave.v1.MutexService.CancelLocks:output_type -> conclave.v1.CancelLocksResponse
-	24, // 56: conclave.v1.MutexService.ChangeLock:output_type -> conclave.v1.ChangeLockResponse
-	26, // 57: conclave.v1.MutexService.SetMutexLimit:output_type -> conclave.v1.SetMutexLimitResponse
-	13, // 58: conclave.v1.MutexService.GetMutex:output_type -> conclave.v1.GetMutexResponse
-	15, // 59: conclave.v1.MutexService.ListMutexes:output_type -> conclave.v1.ListMutexesResponse
-	49, // [49:60] is the sub-list for method output_type
-	38, // [38:49] is the sub-list for method input_type
-	38, // [38:38] is the sub-list for extension type_name
-	38, // [38:38] is the sub-list for extension extendee
-	0,  // [0:38] is the sub-list for field type_name
+	28, // 5: conclave.v1.AcquireMutexRequest.time_limit:type_name -> google.protobuf.Duration
+	28, // 6: conclave.v1.AcquireMutexResponse.time_limit:type_name -> google.protobuf.Duration
+	27, // 7: conclave.v1.ReleaseMutexRequest.request_id:type_name -> conclave.v1.RequestId
+	27, // 8: conclave.v1.CancelAcquireRequest.request_id:type_name -> conclave.v1.RequestId
+	27, // 9: conclave.v1.BreakMutexRequest.request_id:type_name -> conclave.v1.RequestId
+	29, // 10: conclave.v1.BreakMutexResponse.holder:type_name -> conclave.v1.Card
+	29, // 11: conclave.v1.MutexHold.card:type_name -> conclave.v1.Card
+	28, // 12: conclave.v1.MutexHold.expires_in:type_name -> google.protobuf.Duration
+	28, // 13: conclave.v1.MutexHold.delayed_for:type_name -> google.protobuf.Duration
+	31, // 14: conclave.v1.MutexHold.time_limit:type_name -> conclave.v1.TimeLimit
+	29, // 15: conclave.v1.MutexWaiter.card:type_name -> conclave.v1.Card
+	16, // 16: conclave.v1.MutexWaiter.parts:type_name -> conclave.v1.LockPart
+	32, // 17: conclave.v1.MutexBreak.at:type_name -> google.protobuf.Timestamp
+	29, // 18: conclave.v1.MutexBreak.holder:type_name -> conclave.v1.Card
+	8,  // 19: conclave.v1.Mutex.hold:type_name -> conclave.v1.MutexHold
+	9,  // 20: conclave.v1.Mutex.waiters:type_name -> conclave.v1.MutexWaiter
+	28, // 21: conclave.v1.Mutex.delayed_for:type_name -> google.protobuf.Duration
+	10, // 22: conclave.v1.Mutex.last_break:type_name -> conclave.v1.MutexBreak
+	8,  // 23: conclave.v1.Mutex.sharers:type_name -> conclave.v1.MutexHold
+	11, // 24: conclave.v1.GetMutexResponse.mutex:type_name -> conclave.v1.Mutex
+	11, // 25: conclave.v1.ListMutexesResponse.mutexes:type_name -> conclave.v1.Mutex
+	27, // 26: conclave.v1.AcquireLocksRequest.request_id:type_name -> conclave.v1.RequestId
+	16, // 27: conclave.v1.AcquireLocksRequest.parts:type_name -> conclave.v1.LockPart
+	28, // 28: conclave.v1.AcquireLocksRequest.wait:type_name -> google.protobuf.Duration
+	28, // 29: conclave.v1.AcquireLocksRequest.lock_delay:type_name -> google.protobuf.Duration
+	29, // 30: conclave.v1.AcquireLocksRequest.card:type_name -> conclave.v1.Card
+	30, // 31: conclave.v1.AcquireLocksRequest.keeps:type_name -> conclave.v1.HoldRef
+	28, // 32: conclave.v1.AcquireLocksRequest.time_limit:type_name -> google.protobuf.Duration
+	28, // 33: conclave.v1.AcquireLocksResponse.time_limit:type_name -> google.protobuf.Duration
+	27, // 34: conclave.v1.ReleaseLocksRequest.request_id:type_name -> conclave.v1.RequestId
+	30, // 35: conclave.v1.ReleaseLocksRequest.holds:type_name -> conclave.v1.HoldRef
+	30, // 36: conclave.v1.ReleaseLocksResponse.lost:type_name -> conclave.v1.HoldRef
+	27, // 37: conclave.v1.CancelLocksRequest.request_id:type_name -> conclave.v1.RequestId
+	27, // 38: conclave.v1.ChangeLockRequest.request_id:type_name -> conclave.v1.RequestId
+	30, // 39: conclave.v1.ChangeLockRequest.hold:type_name -> conclave.v1.HoldRef
+	28, // 40: conclave.v1.ChangeLockRequest.wait:type_name -> google.protobuf.Duration
+	30, // 41: conclave.v1.ChangeLockRequest.keeps:type_name -> conclave.v1.HoldRef
+	27, // 42: conclave.v1.SetMutexLimitRequest.request_id:type_name -> conclave.v1.RequestId
+	0,  // 43: conclave.v1.MutexService.AcquireMutex:input_type -> conclave.v1.AcquireMutexRequest
+	2,  // 44: conclave.v1.MutexService.ReleaseMutex:input_type -> conclave.v1.ReleaseMutexRequest
+	4,  // 45: conclave.v1.MutexService.CancelAcquire:input_type -> conclave.v1.CancelAcquireRequest
+	6,  // 46: conclave.v1.MutexService.BreakMutex:input_type -> conclave.v1.BreakMutexRequest
+	17, // 47: conclave.v1.MutexService.AcquireLocks:input_type -> conclave.v1.AcquireLocksRequest
+	19, // 48: conclave.v1.MutexService.ReleaseLocks:input_type -> conclave.v1.ReleaseLocksRequest
+	21, // 49: conclave.v1.MutexService.CancelLocks:input_type -> conclave.v1.CancelLocksRequest
+	23, // 50: conclave.v1.MutexService.ChangeLock:input_type -> conclave.v1.ChangeLockRequest
+	25, // 51: conclave.v1.MutexService.SetMutexLimit:input_type -> conclave.v1.SetMutexLimitRequest
+	12, // 52: conclave.v1.MutexService.GetMutex:input_type -> conclave.v1.GetMutexRequest
+	14, // 53: conclave.v1.MutexService.ListMutexes:input_type -> conclave.v1.ListMutexesRequest
+	1,  // 54: conclave.v1.MutexService.AcquireMutex:output_type -> conclave.v1.AcquireMutexResponse
+	3,  // 55: conclave.v1.MutexService.ReleaseMutex:output_type -> conclave.v1.ReleaseMutexResponse
+	5,  // 56: conclave.v1.MutexService.CancelAcquire:output_type -> conclave.v1.CancelAcquireResponse
+	7,  // 57: conclave.v1.MutexService.BreakMutex:output_type -> conclave.v1.BreakMutexResponse
+	18, // 58: conclave.v1.MutexService.AcquireLocks:output_type -> conclave.v1.AcquireLocksResponse
+	20, // 59: conclave.v1.MutexService.ReleaseLocks:output_type -> conclave.v1.ReleaseLocksResponse
+	22, // 60: conclave.v1.MutexService.CancelLocks:output_type -> conclave.v1.CancelLocksResponse
+	24, // 61: conclave.v1.MutexService.ChangeLock:output_type -> conclave.v1.ChangeLockResponse
+	26, // 62: conclave.v1.MutexService.SetMutexLimit:output_type -> conclave.v1.SetMutexLimitResponse
+	13, // 63: conclave.v1.MutexService.GetMutex:output_type -> conclave.v1.GetMutexResponse
+	15, // 64: conclave.v1.MutexService.ListMutexes:output_type -> conclave.v1.ListMutexesResponse
+	54, // [54:65] is the sub-list for method output_type
+	43, // [43:54] is the sub-list for method input_type
+	43, // [43:43] is the sub-list for extension type_name
+	43, // [43:43] is the sub-list for extension extendee
+	0,  // [0:43] is the sub-list for field type_name
 }
 
 func init() { file_conclave_v1_mutex_proto_init() }

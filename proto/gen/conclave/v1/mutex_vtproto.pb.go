@@ -53,6 +53,16 @@ func (m *AcquireMutexRequest) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.TimeLimit != nil {
+		size, err := (*durationpb.Duration)(m.TimeLimit).MarshalToSizedBufferVT(dAtA[:i])
+		if err != nil {
+			return 0, err
+		}
+		i -= size
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(size))
+		i--
+		dAtA[i] = 0x62
+	}
 	if m.Separate {
 		i--
 		if m.Separate {
@@ -186,6 +196,16 @@ func (m *AcquireMutexResponse) MarshalToSizedBufferVT(dAtA []byte) (int, error) 
 	if m.unknownFields != nil {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
+	}
+	if m.TimeLimit != nil {
+		size, err := (*durationpb.Duration)(m.TimeLimit).MarshalToSizedBufferVT(dAtA[:i])
+		if err != nil {
+			return 0, err
+		}
+		i -= size
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(size))
+		i--
+		dAtA[i] = 0x2a
 	}
 	if m.Lost {
 		i--
@@ -599,6 +619,16 @@ func (m *MutexHold) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.TimeLimit != nil {
+		size, err := m.TimeLimit.MarshalToSizedBufferVT(dAtA[:i])
+		if err != nil {
+			return 0, err
+		}
+		i -= size
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(size))
+		i--
+		dAtA[i] = 0x52
+	}
 	if len(m.WaitsFor) > 0 {
 		for iNdEx := len(m.WaitsFor) - 1; iNdEx >= 0; iNdEx-- {
 			i -= len(m.WaitsFor[iNdEx])
@@ -765,6 +795,16 @@ func (m *MutexBreak) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 	if m.unknownFields != nil {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
+	}
+	if m.TimedOut {
+		i--
+		if m.TimedOut {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x38
 	}
 	if len(m.User) > 0 {
 		i -= len(m.User)
@@ -1233,6 +1273,16 @@ func (m *AcquireLocksRequest) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.TimeLimit != nil {
+		size, err := (*durationpb.Duration)(m.TimeLimit).MarshalToSizedBufferVT(dAtA[:i])
+		if err != nil {
+			return 0, err
+		}
+		i -= size
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(size))
+		i--
+		dAtA[i] = 0x62
+	}
 	if m.Separate {
 		i--
 		if m.Separate {
@@ -1366,6 +1416,16 @@ func (m *AcquireLocksResponse) MarshalToSizedBufferVT(dAtA []byte) (int, error) 
 	if m.unknownFields != nil {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
+	}
+	if m.TimeLimit != nil {
+		size, err := (*durationpb.Duration)(m.TimeLimit).MarshalToSizedBufferVT(dAtA[:i])
+		if err != nil {
+			return 0, err
+		}
+		i -= size
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(size))
+		i--
+		dAtA[i] = 0x2a
 	}
 	if m.Lost {
 		i--
@@ -1957,6 +2017,10 @@ func (m *AcquireMutexRequest) SizeVT() (n int) {
 	if m.Separate {
 		n += 2
 	}
+	if m.TimeLimit != nil {
+		l = (*durationpb.Duration)(m.TimeLimit).SizeVT()
+		n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
+	}
 	n += len(m.unknownFields)
 	return n
 }
@@ -1978,6 +2042,10 @@ func (m *AcquireMutexResponse) SizeVT() (n int) {
 	}
 	if m.Lost {
 		n += 2
+	}
+	if m.TimeLimit != nil {
+		l = (*durationpb.Duration)(m.TimeLimit).SizeVT()
+		n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
 	}
 	n += len(m.unknownFields)
 	return n
@@ -2160,6 +2228,10 @@ func (m *MutexHold) SizeVT() (n int) {
 			n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
 		}
 	}
+	if m.TimeLimit != nil {
+		l = m.TimeLimit.SizeVT()
+		n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
+	}
 	n += len(m.unknownFields)
 	return n
 }
@@ -2221,6 +2293,9 @@ func (m *MutexBreak) SizeVT() (n int) {
 	l = len(m.User)
 	if l > 0 {
 		n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
+	}
+	if m.TimedOut {
+		n += 2
 	}
 	n += len(m.unknownFields)
 	return n
@@ -2431,6 +2506,10 @@ func (m *AcquireLocksRequest) SizeVT() (n int) {
 	if m.Separate {
 		n += 2
 	}
+	if m.TimeLimit != nil {
+		l = (*durationpb.Duration)(m.TimeLimit).SizeVT()
+		n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
+	}
 	n += len(m.unknownFields)
 	return n
 }
@@ -2456,6 +2535,10 @@ func (m *AcquireLocksResponse) SizeVT() (n int) {
 	}
 	if m.Lost {
 		n += 2
+	}
+	if m.TimeLimit != nil {
+		l = (*durationpb.Duration)(m.TimeLimit).SizeVT()
+		n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
 	}
 	n += len(m.unknownFields)
 	return n
@@ -2791,6 +2874,19 @@ func (m *AcquireMutexRequest) UnmarshalVT(dAtA []byte) error {
 			iNdEx = next
 			v = int(value)
 			m.Separate = bool(v != 0)
+		case 12:
+			next, postIndex, bad := decode.Bytes(dAtA, iNdEx, wire)
+			if bad != nil {
+				return bad
+			}
+			iNdEx = next
+			if m.TimeLimit == nil {
+				m.TimeLimit = &durationpb1.Duration{}
+			}
+			if err := (*durationpb.Duration)(m.TimeLimit).UnmarshalVT(dAtA[iNdEx:postIndex]); err != nil {
+				return err
+			}
+			iNdEx = postIndex
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
@@ -2875,6 +2971,19 @@ func (m *AcquireMutexResponse) UnmarshalVT(dAtA []byte) error {
 			iNdEx = next
 			v = int(value)
 			m.Lost = bool(v != 0)
+		case 5:
+			next, postIndex, bad := decode.Bytes(dAtA, iNdEx, wire)
+			if bad != nil {
+				return bad
+			}
+			iNdEx = next
+			if m.TimeLimit == nil {
+				m.TimeLimit = &durationpb1.Duration{}
+			}
+			if err := (*durationpb.Duration)(m.TimeLimit).UnmarshalVT(dAtA[iNdEx:postIndex]); err != nil {
+				return err
+			}
+			iNdEx = postIndex
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
@@ -3518,6 +3627,19 @@ func (m *MutexHold) UnmarshalVT(dAtA []byte) error {
 			iNdEx = next
 			m.WaitsFor = append(m.WaitsFor, string(dAtA[iNdEx:postIndex]))
 			iNdEx = postIndex
+		case 10:
+			next, postIndex, bad := decode.Bytes(dAtA, iNdEx, wire)
+			if bad != nil {
+				return bad
+			}
+			iNdEx = next
+			if m.TimeLimit == nil {
+				m.TimeLimit = &TimeLimit{}
+			}
+			if err := m.TimeLimit.UnmarshalVT(dAtA[iNdEx:postIndex]); err != nil {
+				return err
+			}
+			iNdEx = postIndex
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
@@ -3726,6 +3848,15 @@ func (m *MutexBreak) UnmarshalVT(dAtA []byte) error {
 			iNdEx = next
 			m.User = string(dAtA[iNdEx:postIndex])
 			iNdEx = postIndex
+		case 7:
+			var v int
+			value, next, bad := decode.Varint(dAtA, iNdEx, wire)
+			if bad != nil {
+				return bad
+			}
+			iNdEx = next
+			v = int(value)
+			m.TimedOut = bool(v != 0)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
@@ -4431,6 +4562,19 @@ func (m *AcquireLocksRequest) UnmarshalVT(dAtA []byte) error {
 			iNdEx = next
 			v = int(value)
 			m.Separate = bool(v != 0)
+		case 12:
+			next, postIndex, bad := decode.Bytes(dAtA, iNdEx, wire)
+			if bad != nil {
+				return bad
+			}
+			iNdEx = next
+			if m.TimeLimit == nil {
+				m.TimeLimit = &durationpb1.Duration{}
+			}
+			if err := (*durationpb.Duration)(m.TimeLimit).UnmarshalVT(dAtA[iNdEx:postIndex]); err != nil {
+				return err
+			}
+			iNdEx = postIndex
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
@@ -4583,6 +4727,19 @@ func (m *AcquireLocksResponse) UnmarshalVT(dAtA []byte) error {
 			iNdEx = next
 			v = int(value)
 			m.Lost = bool(v != 0)
+		case 5:
+			next, postIndex, bad := decode.Bytes(dAtA, iNdEx, wire)
+			if bad != nil {
+				return bad
+			}
+			iNdEx = next
+			if m.TimeLimit == nil {
+				m.TimeLimit = &durationpb1.Duration{}
+			}
+			if err := (*durationpb.Duration)(m.TimeLimit).UnmarshalVT(dAtA[iNdEx:postIndex]); err != nil {
+				return err
+			}
+			iNdEx = postIndex
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

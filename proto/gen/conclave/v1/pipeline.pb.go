@@ -41,6 +41,8 @@ const (
 	// A stream. It cannot be a presence stream, which needs its own connection.
 	Procedure_PROCEDURE_LEASE_WATCH_LEASE        Procedure = 15
 	Procedure_PROCEDURE_LEASE_CANCEL_REQUEST     Procedure = 16
+	Procedure_PROCEDURE_LEASE_EXTEND_TIME_LIMIT  Procedure = 17
+	Procedure_PROCEDURE_LEASE_ABANDON_LEASE      Procedure = 18
 	Procedure_PROCEDURE_MUTEX_ACQUIRE_MUTEX      Procedure = 20
 	Procedure_PROCEDURE_MUTEX_RELEASE_MUTEX      Procedure = 21
 	Procedure_PROCEDURE_MUTEX_CANCEL_ACQUIRE     Procedure = 22
@@ -206,6 +208,8 @@ var (
 		14:  "PROCEDURE_LEASE_LIST_LEASES",
 		15:  "PROCEDURE_LEASE_WATCH_LEASE",
 		16:  "PROCEDURE_LEASE_CANCEL_REQUEST",
+		17:  "PROCEDURE_LEASE_EXTEND_TIME_LIMIT",
+		18:  "PROCEDURE_LEASE_ABANDON_LEASE",
 		20:  "PROCEDURE_MUTEX_ACQUIRE_MUTEX",
 		21:  "PROCEDURE_MUTEX_RELEASE_MUTEX",
 		22:  "PROCEDURE_MUTEX_CANCEL_ACQUIRE",
@@ -365,6 +369,8 @@ var (
 		"PROCEDURE_LEASE_LIST_LEASES":             14,
 		"PROCEDURE_LEASE_WATCH_LEASE":             15,
 		"PROCEDURE_LEASE_CANCEL_REQUEST":          16,
+		"PROCEDURE_LEASE_EXTEND_TIME_LIMIT":       17,
+		"PROCEDURE_LEASE_ABANDON_LEASE":           18,
 		"PROCEDURE_MUTEX_ACQUIRE_MUTEX":           20,
 		"PROCEDURE_MUTEX_RELEASE_MUTEX":           21,
 		"PROCEDURE_MUTEX_CANCEL_ACQUIRE":          22,
@@ -1176,7 +1182,7 @@ const file_conclave_v1_pipeline_proto_rawDesc = "" +
 	"\tCallError\x12\x12\n" +
 	"\x04code\x18\x01 \x01(\rR\x04code\x12\x18\n" +
 	"\amessage\x18\x02 \x01(\tR\amessage\x12*\n" +
-	"\x04info\x18\x03 \x01(\v2\x16.conclave.v1.ErrorInfoR\x04info*\xb7+\n" +
+	"\x04info\x18\x03 \x01(\v2\x16.conclave.v1.ErrorInfoR\x04info*\x81,\n" +
 	"\tProcedure\x12\x19\n" +
 	"\x15PROCEDURE_UNSPECIFIED\x10\x00\x12\x14\n" +
 	"\x10PROCEDURE_KV_PUT\x10\x01\x12\x14\n" +
@@ -1192,7 +1198,9 @@ const file_conclave_v1_pipeline_proto_rawDesc = "" +
 	"\x19PROCEDURE_LEASE_GET_LEASE\x10\r\x12\x1f\n" +
 	"\x1bPROCEDURE_LEASE_LIST_LEASES\x10\x0e\x12\x1f\n" +
 	"\x1bPROCEDURE_LEASE_WATCH_LEASE\x10\x0f\x12\"\n" +
-	"\x1ePROCEDURE_LEASE_CANCEL_REQUEST\x10\x10\x12!\n" +
+	"\x1ePROCEDURE_LEASE_CANCEL_REQUEST\x10\x10\x12%\n" +
+	"!PROCEDURE_LEASE_EXTEND_TIME_LIMIT\x10\x11\x12!\n" +
+	"\x1dPROCEDURE_LEASE_ABANDON_LEASE\x10\x12\x12!\n" +
 	"\x1dPROCEDURE_MUTEX_ACQUIRE_MUTEX\x10\x14\x12!\n" +
 	"\x1dPROCEDURE_MUTEX_RELEASE_MUTEX\x10\x15\x12\"\n" +
 	"\x1ePROCEDURE_MUTEX_CANCEL_ACQUIRE\x10\x16\x12\x1f\n" +

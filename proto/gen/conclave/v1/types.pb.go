@@ -835,7 +835,7 @@ type Lost struct {
 	Name  string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
 	Token int64                  `protobuf:"varint,3,opt,name=token,proto3" json:"token,omitempty"`
 	JobId uint64                 `protobuf:"varint,4,opt,name=job_id,json=jobId,proto3" json:"job_id,omitempty"`
-	// What ended it, e.g. "broken", "handed over", "session expired".
+	// What ended it, e.g. "broken", "handed over", "time limit", "session expired".
 	Cause string `protobuf:"bytes,5,opt,name=cause,proto3" json:"cause,omitempty"`
 	// The reason that the administrator who ended it gave, or "disconnected" for a session that expired
 	// by release_on_disconnect.
@@ -1024,6 +1024,60 @@ func (x *Grant) GetSlot() uint32 {
 	return 0
 }
 
+// TimeLimit describes the time limit of a hold or a term. It is absent if there is none.
+type TimeLimit struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Limit *durationpb.Duration   `protobuf:"bytes,1,opt,name=limit,proto3" json:"limit,omitempty"`
+	// How long the grant lasts unless it is extended.
+	Remaining     *durationpb.Duration `protobuf:"bytes,2,opt,name=remaining,proto3" json:"remaining,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *TimeLimit) Reset() {
+	*x = TimeLimit{}
+	mi := &file_conclave_v1_types_proto_msgTypes[12]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *TimeLimit) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*TimeLimit) ProtoMessage() {}
+
+func (x *TimeLimit) ProtoReflect() protoreflect.Message {
+	mi := &file_conclave_v1_types_proto_msgTypes[12]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use TimeLimit.ProtoReflect.Descriptor instead.
+func (*TimeLimit) Descriptor() ([]byte, []int) {
+	return file_conclave_v1_types_proto_rawDescGZIP(), []int{12}
+}
+
+func (x *TimeLimit) GetLimit() *durationpb.Duration {
+	if x != nil {
+		return x.Limit
+	}
+	return nil
+}
+
+func (x *TimeLimit) GetRemaining() *durationpb.Duration {
+	if x != nil {
+		return x.Remaining
+	}
+	return nil
+}
+
 // Backoff is how long a failed job waits before its next attempt.
 type Backoff struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1037,7 +1091,7 @@ type Backoff struct {
 
 func (x *Backoff) Reset() {
 	*x = Backoff{}
-	mi := &file_conclave_v1_types_proto_msgTypes[12]
+	mi := &file_conclave_v1_types_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1049,7 +1103,7 @@ func (x *Backoff) String() string {
 func (*Backoff) ProtoMessage() {}
 
 func (x *Backoff) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_v1_types_proto_msgTypes[12]
+	mi := &file_conclave_v1_types_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1062,7 +1116,7 @@ func (x *Backoff) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Backoff.ProtoReflect.Descriptor instead.
 func (*Backoff) Descriptor() ([]byte, []int) {
-	return file_conclave_v1_types_proto_rawDescGZIP(), []int{12}
+	return file_conclave_v1_types_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *Backoff) GetInitial() *durationpb.Duration {
@@ -1160,7 +1214,10 @@ const file_conclave_v1_types_proto_rawDesc = "" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x14\n" +
 	"\x05token\x18\x03 \x01(\x03R\x05token\x12\x15\n" +
 	"\x06job_id\x18\x04 \x01(\x04R\x05jobId\x12\x12\n" +
-	"\x04slot\x18\x05 \x01(\rR\x04slot\"k\n" +
+	"\x04slot\x18\x05 \x01(\rR\x04slot\"u\n" +
+	"\tTimeLimit\x12/\n" +
+	"\x05limit\x18\x01 \x01(\v2\x19.google.protobuf.DurationR\x05limit\x127\n" +
+	"\tremaining\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\tremaining\"k\n" +
 	"\aBackoff\x123\n" +
 	"\ainitial\x18\x01 \x01(\v2\x19.google.protobuf.DurationR\ainitial\x12+\n" +
 	"\x03max\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\x03maxB\xab\x01\n" +
@@ -1180,7 +1237,7 @@ func file_conclave_v1_types_proto_rawDescGZIP() []byte {
 }
 
 var file_conclave_v1_types_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_conclave_v1_types_proto_msgTypes = make([]protoimpl.MessageInfo, 14)
+var file_conclave_v1_types_proto_msgTypes = make([]protoimpl.MessageInfo, 15)
 var file_conclave_v1_types_proto_goTypes = []any{
 	(Lost_Kind)(0),                // 0: conclave.v1.Lost.Kind
 	(*Value)(nil),                 // 1: conclave.v1.Value
@@ -1195,16 +1252,17 @@ var file_conclave_v1_types_proto_goTypes = []any{
 	(*PartitionGuard)(nil),        // 10: conclave.v1.PartitionGuard
 	(*Lost)(nil),                  // 11: conclave.v1.Lost
 	(*Grant)(nil),                 // 12: conclave.v1.Grant
-	(*Backoff)(nil),               // 13: conclave.v1.Backoff
-	nil,                           // 14: conclave.v1.Card.LabelsEntry
-	(*structpb.Value)(nil),        // 15: google.protobuf.Value
-	(*timestamppb.Timestamp)(nil), // 16: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),   // 17: google.protobuf.Duration
+	(*TimeLimit)(nil),             // 13: conclave.v1.TimeLimit
+	(*Backoff)(nil),               // 14: conclave.v1.Backoff
+	nil,                           // 15: conclave.v1.Card.LabelsEntry
+	(*structpb.Value)(nil),        // 16: google.protobuf.Value
+	(*timestamppb.Timestamp)(nil), // 17: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),   // 18: google.protobuf.Duration
 }
 var file_conclave_v1_types_proto_depIdxs = []int32{
-	15, // 0: conclave.v1.Value.json:type_name -> google.protobuf.Value
-	16, // 1: conclave.v1.Card.since:type_name -> google.protobuf.Timestamp
-	14, // 2: conclave.v1.Card.labels:type_name -> conclave.v1.Card.LabelsEntry
+	16, // 0: conclave.v1.Value.json:type_name -> google.protobuf.Value
+	17, // 1: conclave.v1.Card.since:type_name -> google.protobuf.Timestamp
+	15, // 2: conclave.v1.Card.labels:type_name -> conclave.v1.Card.LabelsEntry
 	5,  // 3: conclave.v1.Guard.mutex:type_name -> conclave.v1.MutexGuard
 	8,  // 4: conclave.v1.Guard.election:type_name -> conclave.v1.ElectionGuard
 	9,  // 5: conclave.v1.Guard.claim:type_name -> conclave.v1.ClaimGuard
@@ -1212,13 +1270,15 @@ var file_conclave_v1_types_proto_depIdxs = []int32{
 	3,  // 7: conclave.v1.Blocked.card:type_name -> conclave.v1.Card
 	0,  // 8: conclave.v1.Lost.kind:type_name -> conclave.v1.Lost.Kind
 	0,  // 9: conclave.v1.Grant.kind:type_name -> conclave.v1.Lost.Kind
-	17, // 10: conclave.v1.Backoff.initial:type_name -> google.protobuf.Duration
-	17, // 11: conclave.v1.Backoff.max:type_name -> google.protobuf.Duration
-	12, // [12:12] is the sub-list for method output_type
-	12, // [12:12] is the sub-list for method input_type
-	12, // [12:12] is the sub-list for extension type_name
-	12, // [12:12] is the sub-list for extension extendee
-	0,  // [0:12] is the sub-list for field type_name
+	18, // 10: conclave.v1.TimeLimit.limit:type_name -> google.protobuf.Duration
+	18, // 11: conclave.v1.TimeLimit.remaining:type_name -> google.protobuf.Duration
+	18, // 12: conclave.v1.Backoff.initial:type_name -> google.protobuf.Duration
+	18, // 13: conclave.v1.Backoff.max:type_name -> google.protobuf.Duration
+	14, // [14:14] is the sub-list for method output_type
+	14, // [14:14] is the sub-list for method input_type
+	14, // [14:14] is the sub-list for extension type_name
+	14, // [14:14] is the sub-list for extension extendee
+	0,  // [0:14] is the sub-list for field type_name
 }
 
 func init() { file_conclave_v1_types_proto_init() }
@@ -1243,7 +1303,7 @@ func file_conclave_v1_types_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_conclave_v1_types_proto_rawDesc), len(file_conclave_v1_types_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   14,
+			NumMessages:   15,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

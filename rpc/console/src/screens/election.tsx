@@ -7,7 +7,7 @@ import { commandLine } from "../core/quote";
 import { href, route } from "../core/route";
 import type { Candidate, Election, Leader } from "@conclavehq/client/gen/election_pb";
 import { type Action, ActionButton, actor } from "../ui/action";
-import { Badge, Card, Command, Empty, Facts, MissingPage, More, ownerFacts, Tag, Title } from "../ui/parts";
+import { Badge, Card, Command, Empty, Facts, limitFact, MissingPage, More, ownerFacts, Tag, Title } from "../ui/parts";
 import { type Column, Table } from "../ui/table";
 import { age, identity, optional, SessionLink, Text, textOf, ValueBlock, When } from "../ui/text";
 import { Now } from "./force";
@@ -87,7 +87,7 @@ export function ElectionScreen(): JSX.Element {
             <p class="soft">{outlook(election)}</p>
           </div>
         </header>
-        {election.lastHandOverReason && <Facts of={[["Last handover", <Text of={`by ${election.lastHandOverUser || election.lastHandOverActor || "an administrator"}: ${election.lastHandOverReason}`} />]]} />}
+        {election.lastHandOverReason && <Facts of={[["Last handover", <Text of={`by ${election.lastHandOverTimedOut ? "its time limit" : election.lastHandOverUser || election.lastHandOverActor || "an administrator"}: ${election.lastHandOverReason}`} />]]} />}
         <footer>
           <Command line={commandLine(namespace, "why", [name])} />
         </footer>
@@ -105,6 +105,7 @@ export function ElectionScreen(): JSX.Element {
                 ["Since", <When at={leader.card?.since} />],
                 ["Priority", String(leader.priority)],
                 ["Lease", `${duration(millis(leader.expiresIn))} left unless renewed`],
+                limitFact(leader.timeLimit),
               ]}
             />
             <ValueBlock title="Value" value={leader.value} />

@@ -10,7 +10,7 @@ import { type EndedHold, type LockNode, ResourceKind, type WaitGraph } from "@co
 import type { Mutex, MutexBreak, MutexHold, MutexWaiter } from "@conclavehq/client/gen/mutex_pb";
 import { type Action, ActionButton, actor } from "../ui/action";
 import { Icon } from "../ui/icon";
-import { Badge, Card, Command, Empty, Facts, MissingPage, More, ownerFacts, ReadAt, Tag, Title, type Tone } from "../ui/parts";
+import { Badge, Card, Command, Empty, Facts, limitFact, MissingPage, More, ownerFacts, ReadAt, Tag, Title, type Tone } from "../ui/parts";
 import { type Column, Table } from "../ui/table";
 import { age, dash, identity, optional, SessionLink, Text, When } from "../ui/text";
 import { Now } from "./force";
@@ -145,7 +145,7 @@ function LastBreak({ of }: { of: MutexBreak }): JSX.Element {
     <Facts
       of={[
         ["Last break", <When at={of.at} />],
-        ["Broken by", <Text of={of.user || of.actor || "an administrator"} />],
+        ["Broken by", <Text of={of.timedOut ? "its time limit" : of.user || of.actor || "an administrator"} />],
         ["Taken from", <Text of={identity(of.holder)} />],
         ["Reason", <Text of={of.reason} multiline />],
       ]}
@@ -235,6 +235,7 @@ export function LockScreen(): JSX.Element {
                 ["Since", <When at={hold.card?.since} />],
                 ["Token", <code>{String(hold.token)}</code>],
                 ["Lease", `${duration(left)} left unless renewed`],
+                limitFact(hold.timeLimit),
               ]}
             />
           )}

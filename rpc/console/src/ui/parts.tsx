@@ -8,7 +8,7 @@ import { now } from "../core/clock";
 import { capitalize, duration, millis, number } from "../core/format";
 import type { Polled } from "../core/poll";
 import { hrefWith, replace, route } from "../core/route";
-import type { Card as OwnerCard } from "@conclavehq/client/gen/types_pb";
+import type { Card as OwnerCard, TimeLimit } from "@conclavehq/client/gen/types_pb";
 import { Icon, type IconName } from "./icon";
 import { Text } from "./text";
 
@@ -181,6 +181,11 @@ export function pairs(map: Record<string, string> | undefined): JSX.Element | un
       ))}
     </span>
   );
+}
+
+/** Returns the fact about the time limit of a hold or a term. */
+export function limitFact(of: TimeLimit | undefined): Fact {
+  return ["Time limit", of && `${duration(millis(of.remaining))} of ${duration(millis(of.limit))} left unless extended`];
 }
 
 /** Returns the facts about the process of a card. */

@@ -185,6 +185,15 @@ func (m *Command_CancelRequest) CloneVT() isCommand_Body {
 	return r
 }
 
+func (m *Command_AbandonLease) CloneVT() isCommand_Body {
+	if m == nil {
+		return (*Command_AbandonLease)(nil)
+	}
+	r := new(Command_AbandonLease)
+	r.AbandonLease = m.AbandonLease.CloneVT()
+	return r
+}
+
 func (m *Command_AcquireMutex) CloneVT() isCommand_Body {
 	if m == nil {
 		return (*Command_AcquireMutex)(nil)
@@ -266,6 +275,15 @@ func (m *Command_SetMutexLimit) CloneVT() isCommand_Body {
 	return r
 }
 
+func (m *Command_ExtendHolds) CloneVT() isCommand_Body {
+	if m == nil {
+		return (*Command_ExtendHolds)(nil)
+	}
+	r := new(Command_ExtendHolds)
+	r.ExtendHolds = m.ExtendHolds.CloneVT()
+	return r
+}
+
 func (m *Command_Campaign) CloneVT() isCommand_Body {
 	if m == nil {
 		return (*Command_Campaign)(nil)
@@ -308,6 +326,15 @@ func (m *Command_HandOver) CloneVT() isCommand_Body {
 	}
 	r := new(Command_HandOver)
 	r.HandOver = m.HandOver.CloneVT()
+	return r
+}
+
+func (m *Command_ExtendTerm) CloneVT() isCommand_Body {
+	if m == nil {
+		return (*Command_ExtendTerm)(nil)
+	}
+	r := new(Command_ExtendTerm)
+	r.ExtendTerm = m.ExtendTerm.CloneVT()
 	return r
 }
 
@@ -1111,6 +1138,15 @@ func (m *Result_CancelRequest) CloneVT() isResult_Body {
 	return r
 }
 
+func (m *Result_AbandonLease) CloneVT() isResult_Body {
+	if m == nil {
+		return (*Result_AbandonLease)(nil)
+	}
+	r := new(Result_AbandonLease)
+	r.AbandonLease = m.AbandonLease.CloneVT()
+	return r
+}
+
 func (m *Result_AcquireMutex) CloneVT() isResult_Body {
 	if m == nil {
 		return (*Result_AcquireMutex)(nil)
@@ -1192,6 +1228,15 @@ func (m *Result_SetMutexLimit) CloneVT() isResult_Body {
 	return r
 }
 
+func (m *Result_ExtendHolds) CloneVT() isResult_Body {
+	if m == nil {
+		return (*Result_ExtendHolds)(nil)
+	}
+	r := new(Result_ExtendHolds)
+	r.ExtendHolds = m.ExtendHolds.CloneVT()
+	return r
+}
+
 func (m *Result_Campaign) CloneVT() isResult_Body {
 	if m == nil {
 		return (*Result_Campaign)(nil)
@@ -1234,6 +1279,15 @@ func (m *Result_HandOver) CloneVT() isResult_Body {
 	}
 	r := new(Result_HandOver)
 	r.HandOver = m.HandOver.CloneVT()
+	return r
+}
+
+func (m *Result_ExtendTerm) CloneVT() isResult_Body {
+	if m == nil {
+		return (*Result_ExtendTerm)(nil)
+	}
+	r := new(Result_ExtendTerm)
+	r.ExtendTerm = m.ExtendTerm.CloneVT()
 	return r
 }
 
@@ -2344,6 +2398,27 @@ func (m *Command_CancelRequest) MarshalToSizedBufferVT(dAtA []byte) (int, error)
 	}
 	return len(dAtA) - i, nil
 }
+func (m *Command_AbandonLease) MarshalToVT(dAtA []byte) (int, error) {
+	size := m.SizeVT()
+	return m.MarshalToSizedBufferVT(dAtA[:size])
+}
+
+func (m *Command_AbandonLease) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
+	i := len(dAtA)
+	if m.AbandonLease != nil {
+		size, err := m.AbandonLease.MarshalToSizedBufferVT(dAtA[:i])
+		if err != nil {
+			return 0, err
+		}
+		i -= size
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(size))
+		i--
+		dAtA[i] = 0x1
+		i--
+		dAtA[i] = 0xd2
+	}
+	return len(dAtA) - i, nil
+}
 func (m *Command_AcquireMutex) MarshalToVT(dAtA []byte) (int, error) {
 	size := m.SizeVT()
 	return m.MarshalToSizedBufferVT(dAtA[:size])
@@ -2533,6 +2608,27 @@ func (m *Command_SetMutexLimit) MarshalToSizedBufferVT(dAtA []byte) (int, error)
 	}
 	return len(dAtA) - i, nil
 }
+func (m *Command_ExtendHolds) MarshalToVT(dAtA []byte) (int, error) {
+	size := m.SizeVT()
+	return m.MarshalToSizedBufferVT(dAtA[:size])
+}
+
+func (m *Command_ExtendHolds) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
+	i := len(dAtA)
+	if m.ExtendHolds != nil {
+		size, err := m.ExtendHolds.MarshalToSizedBufferVT(dAtA[:i])
+		if err != nil {
+			return 0, err
+		}
+		i -= size
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(size))
+		i--
+		dAtA[i] = 0x2
+		i--
+		dAtA[i] = 0xba
+	}
+	return len(dAtA) - i, nil
+}
 func (m *Command_Campaign) MarshalToVT(dAtA []byte) (int, error) {
 	size := m.SizeVT()
 	return m.MarshalToSizedBufferVT(dAtA[:size])
@@ -2635,6 +2731,27 @@ func (m *Command_HandOver) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		dAtA[i] = 0x2
 		i--
 		dAtA[i] = 0xe2
+	}
+	return len(dAtA) - i, nil
+}
+func (m *Command_ExtendTerm) MarshalToVT(dAtA []byte) (int, error) {
+	size := m.SizeVT()
+	return m.MarshalToSizedBufferVT(dAtA[:size])
+}
+
+func (m *Command_ExtendTerm) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
+	i := len(dAtA)
+	if m.ExtendTerm != nil {
+		size, err := m.ExtendTerm.MarshalToSizedBufferVT(dAtA[:i])
+		if err != nil {
+			return 0, err
+		}
+		i -= size
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(size))
+		i--
+		dAtA[i] = 0x2
+		i--
+		dAtA[i] = 0xea
 	}
 	return len(dAtA) - i, nil
 }
@@ -4530,6 +4647,27 @@ func (m *Result_CancelRequest) MarshalToSizedBufferVT(dAtA []byte) (int, error) 
 	}
 	return len(dAtA) - i, nil
 }
+func (m *Result_AbandonLease) MarshalToVT(dAtA []byte) (int, error) {
+	size := m.SizeVT()
+	return m.MarshalToSizedBufferVT(dAtA[:size])
+}
+
+func (m *Result_AbandonLease) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
+	i := len(dAtA)
+	if m.AbandonLease != nil {
+		size, err := m.AbandonLease.MarshalToSizedBufferVT(dAtA[:i])
+		if err != nil {
+			return 0, err
+		}
+		i -= size
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(size))
+		i--
+		dAtA[i] = 0x1
+		i--
+		dAtA[i] = 0xd2
+	}
+	return len(dAtA) - i, nil
+}
 func (m *Result_AcquireMutex) MarshalToVT(dAtA []byte) (int, error) {
 	size := m.SizeVT()
 	return m.MarshalToSizedBufferVT(dAtA[:size])
@@ -4719,6 +4857,27 @@ func (m *Result_SetMutexLimit) MarshalToSizedBufferVT(dAtA []byte) (int, error) 
 	}
 	return len(dAtA) - i, nil
 }
+func (m *Result_ExtendHolds) MarshalToVT(dAtA []byte) (int, error) {
+	size := m.SizeVT()
+	return m.MarshalToSizedBufferVT(dAtA[:size])
+}
+
+func (m *Result_ExtendHolds) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
+	i := len(dAtA)
+	if m.ExtendHolds != nil {
+		size, err := m.ExtendHolds.MarshalToSizedBufferVT(dAtA[:i])
+		if err != nil {
+			return 0, err
+		}
+		i -= size
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(size))
+		i--
+		dAtA[i] = 0x2
+		i--
+		dAtA[i] = 0xba
+	}
+	return len(dAtA) - i, nil
+}
 func (m *Result_Campaign) MarshalToVT(dAtA []byte) (int, error) {
 	size := m.SizeVT()
 	return m.MarshalToSizedBufferVT(dAtA[:size])
@@ -4821,6 +4980,27 @@ func (m *Result_HandOver) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		dAtA[i] = 0x2
 		i--
 		dAtA[i] = 0xe2
+	}
+	return len(dAtA) - i, nil
+}
+func (m *Result_ExtendTerm) MarshalToVT(dAtA []byte) (int, error) {
+	size := m.SizeVT()
+	return m.MarshalToSizedBufferVT(dAtA[:size])
+}
+
+func (m *Result_ExtendTerm) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
+	i := len(dAtA)
+	if m.ExtendTerm != nil {
+		size, err := m.ExtendTerm.MarshalToSizedBufferVT(dAtA[:i])
+		if err != nil {
+			return 0, err
+		}
+		i -= size
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(size))
+		i--
+		dAtA[i] = 0x2
+		i--
+		dAtA[i] = 0xea
 	}
 	return len(dAtA) - i, nil
 }
@@ -6667,6 +6847,18 @@ func (m *Command_CancelRequest) SizeVT() (n int) {
 	}
 	return n
 }
+func (m *Command_AbandonLease) SizeVT() (n int) {
+	if m == nil {
+		return 0
+	}
+	var l int
+	_ = l
+	if m.AbandonLease != nil {
+		l = m.AbandonLease.SizeVT()
+		n += 2 + l + protohelpers.SizeOfVarint(uint64(l))
+	}
+	return n
+}
 func (m *Command_AcquireMutex) SizeVT() (n int) {
 	if m == nil {
 		return 0
@@ -6775,6 +6967,18 @@ func (m *Command_SetMutexLimit) SizeVT() (n int) {
 	}
 	return n
 }
+func (m *Command_ExtendHolds) SizeVT() (n int) {
+	if m == nil {
+		return 0
+	}
+	var l int
+	_ = l
+	if m.ExtendHolds != nil {
+		l = m.ExtendHolds.SizeVT()
+		n += 2 + l + protohelpers.SizeOfVarint(uint64(l))
+	}
+	return n
+}
 func (m *Command_Campaign) SizeVT() (n int) {
 	if m == nil {
 		return 0
@@ -6831,6 +7035,18 @@ func (m *Command_HandOver) SizeVT() (n int) {
 	_ = l
 	if m.HandOver != nil {
 		l = m.HandOver.SizeVT()
+		n += 2 + l + protohelpers.SizeOfVarint(uint64(l))
+	}
+	return n
+}
+func (m *Command_ExtendTerm) SizeVT() (n int) {
+	if m == nil {
+		return 0
+	}
+	var l int
+	_ = l
+	if m.ExtendTerm != nil {
+		l = m.ExtendTerm.SizeVT()
 		n += 2 + l + protohelpers.SizeOfVarint(uint64(l))
 	}
 	return n
@@ -7903,6 +8119,18 @@ func (m *Result_CancelRequest) SizeVT() (n int) {
 	}
 	return n
 }
+func (m *Result_AbandonLease) SizeVT() (n int) {
+	if m == nil {
+		return 0
+	}
+	var l int
+	_ = l
+	if m.AbandonLease != nil {
+		l = m.AbandonLease.SizeVT()
+		n += 2 + l + protohelpers.SizeOfVarint(uint64(l))
+	}
+	return n
+}
 func (m *Result_AcquireMutex) SizeVT() (n int) {
 	if m == nil {
 		return 0
@@ -8011,6 +8239,18 @@ func (m *Result_SetMutexLimit) SizeVT() (n int) {
 	}
 	return n
 }
+func (m *Result_ExtendHolds) SizeVT() (n int) {
+	if m == nil {
+		return 0
+	}
+	var l int
+	_ = l
+	if m.ExtendHolds != nil {
+		l = m.ExtendHolds.SizeVT()
+		n += 2 + l + protohelpers.SizeOfVarint(uint64(l))
+	}
+	return n
+}
 func (m *Result_Campaign) SizeVT() (n int) {
 	if m == nil {
 		return 0
@@ -8067,6 +8307,18 @@ func (m *Result_HandOver) SizeVT() (n int) {
 	_ = l
 	if m.HandOver != nil {
 		l = m.HandOver.SizeVT()
+		n += 2 + l + protohelpers.SizeOfVarint(uint64(l))
+	}
+	return n
+}
+func (m *Result_ExtendTerm) SizeVT() (n int) {
+	if m == nil {
+		return 0
+	}
+	var l int
+	_ = l
+	if m.ExtendTerm != nil {
+		l = m.ExtendTerm.SizeVT()
 		n += 2 + l + protohelpers.SizeOfVarint(uint64(l))
 	}
 	return n
@@ -9419,6 +9671,24 @@ func (m *Command) UnmarshalVT(dAtA []byte) error {
 				m.Body = &Command_CancelRequest{CancelRequest: v}
 			}
 			iNdEx = postIndex
+		case 26:
+			next, postIndex, bad := decode.Bytes(dAtA, iNdEx, wire)
+			if bad != nil {
+				return bad
+			}
+			iNdEx = next
+			if oneof, ok := m.Body.(*Command_AbandonLease); ok {
+				if err := oneof.AbandonLease.UnmarshalVT(dAtA[iNdEx:postIndex]); err != nil {
+					return err
+				}
+			} else {
+				v := &AbandonLease{}
+				if err := v.UnmarshalVT(dAtA[iNdEx:postIndex]); err != nil {
+					return err
+				}
+				m.Body = &Command_AbandonLease{AbandonLease: v}
+			}
+			iNdEx = postIndex
 		case 30:
 			next, postIndex, bad := decode.Bytes(dAtA, iNdEx, wire)
 			if bad != nil {
@@ -9581,6 +9851,24 @@ func (m *Command) UnmarshalVT(dAtA []byte) error {
 				m.Body = &Command_SetMutexLimit{SetMutexLimit: v}
 			}
 			iNdEx = postIndex
+		case 39:
+			next, postIndex, bad := decode.Bytes(dAtA, iNdEx, wire)
+			if bad != nil {
+				return bad
+			}
+			iNdEx = next
+			if oneof, ok := m.Body.(*Command_ExtendHolds); ok {
+				if err := oneof.ExtendHolds.UnmarshalVT(dAtA[iNdEx:postIndex]); err != nil {
+					return err
+				}
+			} else {
+				v := &ExtendHolds{}
+				if err := v.UnmarshalVT(dAtA[iNdEx:postIndex]); err != nil {
+					return err
+				}
+				m.Body = &Command_ExtendHolds{ExtendHolds: v}
+			}
+			iNdEx = postIndex
 		case 40:
 			next, postIndex, bad := decode.Bytes(dAtA, iNdEx, wire)
 			if bad != nil {
@@ -9669,6 +9957,24 @@ func (m *Command) UnmarshalVT(dAtA []byte) error {
 					return err
 				}
 				m.Body = &Command_HandOver{HandOver: v}
+			}
+			iNdEx = postIndex
+		case 45:
+			next, postIndex, bad := decode.Bytes(dAtA, iNdEx, wire)
+			if bad != nil {
+				return bad
+			}
+			iNdEx = next
+			if oneof, ok := m.Body.(*Command_ExtendTerm); ok {
+				if err := oneof.ExtendTerm.UnmarshalVT(dAtA[iNdEx:postIndex]); err != nil {
+					return err
+				}
+			} else {
+				v := &ExtendTerm{}
+				if err := v.UnmarshalVT(dAtA[iNdEx:postIndex]); err != nil {
+					return err
+				}
+				m.Body = &Command_ExtendTerm{ExtendTerm: v}
 			}
 			iNdEx = postIndex
 		case 50:
@@ -11340,6 +11646,24 @@ func (m *Result) UnmarshalVT(dAtA []byte) error {
 				m.Body = &Result_CancelRequest{CancelRequest: v}
 			}
 			iNdEx = postIndex
+		case 26:
+			next, postIndex, bad := decode.Bytes(dAtA, iNdEx, wire)
+			if bad != nil {
+				return bad
+			}
+			iNdEx = next
+			if oneof, ok := m.Body.(*Result_AbandonLease); ok {
+				if err := oneof.AbandonLease.UnmarshalVT(dAtA[iNdEx:postIndex]); err != nil {
+					return err
+				}
+			} else {
+				v := &AbandonLeaseResult{}
+				if err := v.UnmarshalVT(dAtA[iNdEx:postIndex]); err != nil {
+					return err
+				}
+				m.Body = &Result_AbandonLease{AbandonLease: v}
+			}
+			iNdEx = postIndex
 		case 30:
 			next, postIndex, bad := decode.Bytes(dAtA, iNdEx, wire)
 			if bad != nil {
@@ -11502,6 +11826,24 @@ func (m *Result) UnmarshalVT(dAtA []byte) error {
 				m.Body = &Result_SetMutexLimit{SetMutexLimit: v}
 			}
 			iNdEx = postIndex
+		case 39:
+			next, postIndex, bad := decode.Bytes(dAtA, iNdEx, wire)
+			if bad != nil {
+				return bad
+			}
+			iNdEx = next
+			if oneof, ok := m.Body.(*Result_ExtendHolds); ok {
+				if err := oneof.ExtendHolds.UnmarshalVT(dAtA[iNdEx:postIndex]); err != nil {
+					return err
+				}
+			} else {
+				v := &ExtendHoldsResult{}
+				if err := v.UnmarshalVT(dAtA[iNdEx:postIndex]); err != nil {
+					return err
+				}
+				m.Body = &Result_ExtendHolds{ExtendHolds: v}
+			}
+			iNdEx = postIndex
 		case 40:
 			next, postIndex, bad := decode.Bytes(dAtA, iNdEx, wire)
 			if bad != nil {
@@ -11590,6 +11932,24 @@ func (m *Result) UnmarshalVT(dAtA []byte) error {
 					return err
 				}
 				m.Body = &Result_HandOver{HandOver: v}
+			}
+			iNdEx = postIndex
+		case 45:
+			next, postIndex, bad := decode.Bytes(dAtA, iNdEx, wire)
+			if bad != nil {
+				return bad
+			}
+			iNdEx = next
+			if oneof, ok := m.Body.(*Result_ExtendTerm); ok {
+				if err := oneof.ExtendTerm.UnmarshalVT(dAtA[iNdEx:postIndex]); err != nil {
+					return err
+				}
+			} else {
+				v := &ExtendTermResult{}
+				if err := v.UnmarshalVT(dAtA[iNdEx:postIndex]); err != nil {
+					return err
+				}
+				m.Body = &Result_ExtendTerm{ExtendTerm: v}
 			}
 			iNdEx = postIndex
 		case 50:
@@ -13384,6 +13744,24 @@ func (m *Command) UnmarshalVTUnsafe(dAtA []byte) error {
 				m.Body = &Command_CancelRequest{CancelRequest: v}
 			}
 			iNdEx = postIndex
+		case 26:
+			next, postIndex, bad := decode.Bytes(dAtA, iNdEx, wire)
+			if bad != nil {
+				return bad
+			}
+			iNdEx = next
+			if oneof, ok := m.Body.(*Command_AbandonLease); ok {
+				if err := oneof.AbandonLease.UnmarshalVTUnsafe(dAtA[iNdEx:postIndex]); err != nil {
+					return err
+				}
+			} else {
+				v := &AbandonLease{}
+				if err := v.UnmarshalVTUnsafe(dAtA[iNdEx:postIndex]); err != nil {
+					return err
+				}
+				m.Body = &Command_AbandonLease{AbandonLease: v}
+			}
+			iNdEx = postIndex
 		case 30:
 			next, postIndex, bad := decode.Bytes(dAtA, iNdEx, wire)
 			if bad != nil {
@@ -13546,6 +13924,24 @@ func (m *Command) UnmarshalVTUnsafe(dAtA []byte) error {
 				m.Body = &Command_SetMutexLimit{SetMutexLimit: v}
 			}
 			iNdEx = postIndex
+		case 39:
+			next, postIndex, bad := decode.Bytes(dAtA, iNdEx, wire)
+			if bad != nil {
+				return bad
+			}
+			iNdEx = next
+			if oneof, ok := m.Body.(*Command_ExtendHolds); ok {
+				if err := oneof.ExtendHolds.UnmarshalVTUnsafe(dAtA[iNdEx:postIndex]); err != nil {
+					return err
+				}
+			} else {
+				v := &ExtendHolds{}
+				if err := v.UnmarshalVTUnsafe(dAtA[iNdEx:postIndex]); err != nil {
+					return err
+				}
+				m.Body = &Command_ExtendHolds{ExtendHolds: v}
+			}
+			iNdEx = postIndex
 		case 40:
 			next, postIndex, bad := decode.Bytes(dAtA, iNdEx, wire)
 			if bad != nil {
@@ -13634,6 +14030,24 @@ func (m *Command) UnmarshalVTUnsafe(dAtA []byte) error {
 					return err
 				}
 				m.Body = &Command_HandOver{HandOver: v}
+			}
+			iNdEx = postIndex
+		case 45:
+			next, postIndex, bad := decode.Bytes(dAtA, iNdEx, wire)
+			if bad != nil {
+				return bad
+			}
+			iNdEx = next
+			if oneof, ok := m.Body.(*Command_ExtendTerm); ok {
+				if err := oneof.ExtendTerm.UnmarshalVTUnsafe(dAtA[iNdEx:postIndex]); err != nil {
+					return err
+				}
+			} else {
+				v := &ExtendTerm{}
+				if err := v.UnmarshalVTUnsafe(dAtA[iNdEx:postIndex]); err != nil {
+					return err
+				}
+				m.Body = &Command_ExtendTerm{ExtendTerm: v}
 			}
 			iNdEx = postIndex
 		case 50:

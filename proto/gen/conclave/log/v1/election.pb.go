@@ -33,7 +33,9 @@ type Campaign struct {
 	WaitMs int64 `protobuf:"varint,5,opt,name=wait_ms,json=waitMs,proto3" json:"wait_ms,omitempty"`
 	Card   *Card `protobuf:"bytes,6,opt,name=card,proto3" json:"card,omitempty"`
 	// The session's other requests count as those of other sessions.
-	Separate      bool `protobuf:"varint,7,opt,name=separate,proto3" json:"separate,omitempty"`
+	Separate bool `protobuf:"varint,7,opt,name=separate,proto3" json:"separate,omitempty"`
+	// How long after its start or extension the term is ended; 0: never.
+	TimeLimitMs   int64 `protobuf:"varint,8,opt,name=time_limit_ms,json=timeLimitMs,proto3" json:"time_limit_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -117,12 +119,21 @@ func (x *Campaign) GetSeparate() bool {
 	return false
 }
 
+func (x *Campaign) GetTimeLimitMs() int64 {
+	if x != nil {
+		return x.TimeLimitMs
+	}
+	return 0
+}
+
 type CampaignResult struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Exactly one of the two is set.
-	Term          int64 `protobuf:"varint,1,opt,name=term,proto3" json:"term,omitempty"`
-	Ticket        int64 `protobuf:"varint,2,opt,name=ticket,proto3" json:"ticket,omitempty"`
-	Position      int64 `protobuf:"varint,3,opt,name=position,proto3" json:"position,omitempty"`
+	Term     int64 `protobuf:"varint,1,opt,name=term,proto3" json:"term,omitempty"`
+	Ticket   int64 `protobuf:"varint,2,opt,name=ticket,proto3" json:"ticket,omitempty"`
+	Position int64 `protobuf:"varint,3,opt,name=position,proto3" json:"position,omitempty"`
+	// As in AcquireMutexResult.
+	TimeLimitMs   int64 `protobuf:"varint,4,opt,name=time_limit_ms,json=timeLimitMs,proto3" json:"time_limit_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -174,6 +185,13 @@ func (x *CampaignResult) GetTicket() int64 {
 func (x *CampaignResult) GetPosition() int64 {
 	if x != nil {
 		return x.Position
+	}
+	return 0
+}
+
+func (x *CampaignResult) GetTimeLimitMs() int64 {
+	if x != nil {
+		return x.TimeLimitMs
 	}
 	return 0
 }
@@ -646,11 +664,100 @@ func (x *HandOverResult) GetNextTerm() int64 {
 	return 0
 }
 
+// ExtendTerm restarts the time limit of a term.
+type ExtendTerm struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Term          int64                  `protobuf:"varint,2,opt,name=term,proto3" json:"term,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ExtendTerm) Reset() {
+	*x = ExtendTerm{}
+	mi := &file_conclave_log_v1_election_proto_msgTypes[10]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ExtendTerm) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ExtendTerm) ProtoMessage() {}
+
+func (x *ExtendTerm) ProtoReflect() protoreflect.Message {
+	mi := &file_conclave_log_v1_election_proto_msgTypes[10]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ExtendTerm.ProtoReflect.Descriptor instead.
+func (*ExtendTerm) Descriptor() ([]byte, []int) {
+	return file_conclave_log_v1_election_proto_rawDescGZIP(), []int{10}
+}
+
+func (x *ExtendTerm) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *ExtendTerm) GetTerm() int64 {
+	if x != nil {
+		return x.Term
+	}
+	return 0
+}
+
+type ExtendTermResult struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ExtendTermResult) Reset() {
+	*x = ExtendTermResult{}
+	mi := &file_conclave_log_v1_election_proto_msgTypes[11]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ExtendTermResult) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ExtendTermResult) ProtoMessage() {}
+
+func (x *ExtendTermResult) ProtoReflect() protoreflect.Message {
+	mi := &file_conclave_log_v1_election_proto_msgTypes[11]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ExtendTermResult.ProtoReflect.Descriptor instead.
+func (*ExtendTermResult) Descriptor() ([]byte, []int) {
+	return file_conclave_log_v1_election_proto_rawDescGZIP(), []int{11}
+}
+
 var File_conclave_log_v1_election_proto protoreflect.FileDescriptor
 
 const file_conclave_log_v1_election_proto_rawDesc = "" +
 	"\n" +
-	"\x1econclave/log/v1/election.proto\x12\x0fconclave.log.v1\x1a\x1bconclave/log/v1/marks.proto\x1a\x1bconclave/log/v1/types.proto\"\xd5\x01\n" +
+	"\x1econclave/log/v1/election.proto\x12\x0fconclave.log.v1\x1a\x1bconclave/log/v1/marks.proto\x1a\x1bconclave/log/v1/types.proto\"\x83\x02\n" +
 	"\bCampaign\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x19\n" +
 	"\blease_id\x18\x02 \x01(\x03R\aleaseId\x12\x14\n" +
@@ -658,11 +765,13 @@ const file_conclave_log_v1_election_proto_rawDesc = "" +
 	"\bpriority\x18\x04 \x01(\x05R\bpriority\x12\x17\n" +
 	"\await_ms\x18\x05 \x01(\x03R\x06waitMs\x12)\n" +
 	"\x04card\x18\x06 \x01(\v2\x15.conclave.log.v1.CardR\x04card\x12$\n" +
-	"\bseparate\x18\a \x01(\bB\b\xaa\xf4\xbc\x8e\f\x02\b\x12R\bseparate\"X\n" +
+	"\bseparate\x18\a \x01(\bB\b\xaa\xf4\xbc\x8e\f\x02\b\x12R\bseparate\x12,\n" +
+	"\rtime_limit_ms\x18\b \x01(\x03B\b\xaa\xf4\xbc\x8e\f\x02\b\x12R\vtimeLimitMs\"|\n" +
 	"\x0eCampaignResult\x12\x12\n" +
 	"\x04term\x18\x01 \x01(\x03R\x04term\x12\x16\n" +
 	"\x06ticket\x18\x02 \x01(\x03R\x06ticket\x12\x1a\n" +
-	"\bposition\x18\x03 \x01(\x03R\bposition\"H\n" +
+	"\bposition\x18\x03 \x01(\x03R\bposition\x12\"\n" +
+	"\rtime_limit_ms\x18\x04 \x01(\x03R\vtimeLimitMs\"H\n" +
 	"\bProclaim\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04term\x18\x02 \x01(\x03R\x04term\x12\x14\n" +
@@ -692,7 +801,12 @@ const file_conclave_log_v1_election_proto_rawDesc = "" +
 	"\x0eHandOverResult\x12\x1d\n" +
 	"\n" +
 	"ended_term\x18\x01 \x01(\x03R\tendedTerm\x12\x1b\n" +
-	"\tnext_term\x18\x02 \x01(\x03R\bnextTermB\xc2\x01\n" +
+	"\tnext_term\x18\x02 \x01(\x03R\bnextTerm\"4\n" +
+	"\n" +
+	"ExtendTerm\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
+	"\x04term\x18\x02 \x01(\x03R\x04term\"\x12\n" +
+	"\x10ExtendTermResultB\xc2\x01\n" +
 	"\x13com.conclave.log.v1B\rElectionProtoP\x01Z>github.com/conclavehq/conclave/proto/gen/conclave/log/v1;logv1\xa2\x02\x03CLX\xaa\x02\x0fConclave.Log.V1\xca\x02\x0fConclave\\Log\\V1\xe2\x02\x1bConclave\\Log\\V1\\GPBMetadata\xea\x02\x11Conclave::Log::V1b\x06proto3"
 
 var (
@@ -707,7 +821,7 @@ func file_conclave_log_v1_election_proto_rawDescGZIP() []byte {
 	return file_conclave_log_v1_election_proto_rawDescData
 }
 
-var file_conclave_log_v1_election_proto_msgTypes = make([]protoimpl.MessageInfo, 10)
+var file_conclave_log_v1_election_proto_msgTypes = make([]protoimpl.MessageInfo, 12)
 var file_conclave_log_v1_election_proto_goTypes = []any{
 	(*Campaign)(nil),             // 0: conclave.log.v1.Campaign
 	(*CampaignResult)(nil),       // 1: conclave.log.v1.CampaignResult
@@ -719,12 +833,14 @@ var file_conclave_log_v1_election_proto_goTypes = []any{
 	(*CancelCampaignResult)(nil), // 7: conclave.log.v1.CancelCampaignResult
 	(*HandOver)(nil),             // 8: conclave.log.v1.HandOver
 	(*HandOverResult)(nil),       // 9: conclave.log.v1.HandOverResult
-	(*Card)(nil),                 // 10: conclave.log.v1.Card
-	(*Refusal)(nil),              // 11: conclave.log.v1.Refusal
+	(*ExtendTerm)(nil),           // 10: conclave.log.v1.ExtendTerm
+	(*ExtendTermResult)(nil),     // 11: conclave.log.v1.ExtendTermResult
+	(*Card)(nil),                 // 12: conclave.log.v1.Card
+	(*Refusal)(nil),              // 13: conclave.log.v1.Refusal
 }
 var file_conclave_log_v1_election_proto_depIdxs = []int32{
-	10, // 0: conclave.log.v1.Campaign.card:type_name -> conclave.log.v1.Card
-	11, // 1: conclave.log.v1.ResignResult.refusal:type_name -> conclave.log.v1.Refusal
+	12, // 0: conclave.log.v1.Campaign.card:type_name -> conclave.log.v1.Card
+	13, // 1: conclave.log.v1.ResignResult.refusal:type_name -> conclave.log.v1.Refusal
 	2,  // [2:2] is the sub-list for method output_type
 	2,  // [2:2] is the sub-list for method input_type
 	2,  // [2:2] is the sub-list for extension type_name
@@ -745,7 +861,7 @@ func file_conclave_log_v1_election_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_conclave_log_v1_election_proto_rawDesc), len(file_conclave_log_v1_election_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   10,
+			NumMessages:   12,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -757,6 +757,96 @@ func (*CancelRequestResult) Descriptor() ([]byte, []int) {
 	return file_conclave_log_v1_lease_proto_rawDescGZIP(), []int{12}
 }
 
+// AbandonLease takes one step to end a session's holds, terms, partitions and waits for them.
+type AbandonLease struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	LeaseId       int64                  `protobuf:"varint,1,opt,name=lease_id,json=leaseId,proto3" json:"lease_id,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AbandonLease) Reset() {
+	*x = AbandonLease{}
+	mi := &file_conclave_log_v1_lease_proto_msgTypes[13]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AbandonLease) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AbandonLease) ProtoMessage() {}
+
+func (x *AbandonLease) ProtoReflect() protoreflect.Message {
+	mi := &file_conclave_log_v1_lease_proto_msgTypes[13]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AbandonLease.ProtoReflect.Descriptor instead.
+func (*AbandonLease) Descriptor() ([]byte, []int) {
+	return file_conclave_log_v1_lease_proto_rawDescGZIP(), []int{13}
+}
+
+func (x *AbandonLease) GetLeaseId() int64 {
+	if x != nil {
+		return x.LeaseId
+	}
+	return 0
+}
+
+type AbandonLeaseResult struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// A further step may be needed.
+	More          bool `protobuf:"varint,1,opt,name=more,proto3" json:"more,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AbandonLeaseResult) Reset() {
+	*x = AbandonLeaseResult{}
+	mi := &file_conclave_log_v1_lease_proto_msgTypes[14]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AbandonLeaseResult) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AbandonLeaseResult) ProtoMessage() {}
+
+func (x *AbandonLeaseResult) ProtoReflect() protoreflect.Message {
+	mi := &file_conclave_log_v1_lease_proto_msgTypes[14]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AbandonLeaseResult.ProtoReflect.Descriptor instead.
+func (*AbandonLeaseResult) Descriptor() ([]byte, []int) {
+	return file_conclave_log_v1_lease_proto_rawDescGZIP(), []int{14}
+}
+
+func (x *AbandonLeaseResult) GetMore() bool {
+	if x != nil {
+		return x.More
+	}
+	return false
+}
+
 var File_conclave_log_v1_lease_proto protoreflect.FileDescriptor
 
 const file_conclave_log_v1_lease_proto_rawDesc = "" +
@@ -807,7 +897,11 @@ const file_conclave_log_v1_lease_proto_rawDesc = "" +
 	"\rCancelRequest\x12\x16\n" +
 	"\x06client\x18\x01 \x01(\tR\x06client\x12\x1a\n" +
 	"\bsequence\x18\x02 \x01(\x04R\bsequence\"\x15\n" +
-	"\x13CancelRequestResultB\xbf\x01\n" +
+	"\x13CancelRequestResult\")\n" +
+	"\fAbandonLease\x12\x19\n" +
+	"\blease_id\x18\x01 \x01(\x03R\aleaseId\"(\n" +
+	"\x12AbandonLeaseResult\x12\x12\n" +
+	"\x04more\x18\x01 \x01(\bR\x04moreB\xbf\x01\n" +
 	"\x13com.conclave.log.v1B\n" +
 	"LeaseProtoP\x01Z>github.com/conclavehq/conclave/proto/gen/conclave/log/v1;logv1\xa2\x02\x03CLX\xaa\x02\x0fConclave.Log.V1\xca\x02\x0fConclave\\Log\\V1\xe2\x02\x1bConclave\\Log\\V1\\GPBMetadata\xea\x02\x11Conclave::Log::V1b\x06proto3"
 
@@ -823,7 +917,7 @@ func file_conclave_log_v1_lease_proto_rawDescGZIP() []byte {
 	return file_conclave_log_v1_lease_proto_rawDescData
 }
 
-var file_conclave_log_v1_lease_proto_msgTypes = make([]protoimpl.MessageInfo, 13)
+var file_conclave_log_v1_lease_proto_msgTypes = make([]protoimpl.MessageInfo, 15)
 var file_conclave_log_v1_lease_proto_goTypes = []any{
 	(*GrantLease)(nil),          // 0: conclave.log.v1.GrantLease
 	(*GrantLeaseResult)(nil),    // 1: conclave.log.v1.GrantLeaseResult
@@ -838,10 +932,12 @@ var file_conclave_log_v1_lease_proto_goTypes = []any{
 	(*ExpireTimersResult)(nil),  // 10: conclave.log.v1.ExpireTimersResult
 	(*CancelRequest)(nil),       // 11: conclave.log.v1.CancelRequest
 	(*CancelRequestResult)(nil), // 12: conclave.log.v1.CancelRequestResult
-	(*Card)(nil),                // 13: conclave.log.v1.Card
+	(*AbandonLease)(nil),        // 13: conclave.log.v1.AbandonLease
+	(*AbandonLeaseResult)(nil),  // 14: conclave.log.v1.AbandonLeaseResult
+	(*Card)(nil),                // 15: conclave.log.v1.Card
 }
 var file_conclave_log_v1_lease_proto_depIdxs = []int32{
-	13, // 0: conclave.log.v1.GrantLease.card:type_name -> conclave.log.v1.Card
+	15, // 0: conclave.log.v1.GrantLease.card:type_name -> conclave.log.v1.Card
 	6,  // 1: conclave.log.v1.RenewLease.attach:type_name -> conclave.log.v1.PresenceStream
 	6,  // 2: conclave.log.v1.DetachStream.stream:type_name -> conclave.log.v1.PresenceStream
 	3,  // [3:3] is the sub-list for method output_type
@@ -863,7 +959,7 @@ func file_conclave_log_v1_lease_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_conclave_log_v1_lease_proto_rawDesc), len(file_conclave_log_v1_lease_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   13,
+			NumMessages:   15,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

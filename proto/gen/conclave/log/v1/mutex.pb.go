@@ -38,7 +38,9 @@ type AcquireMutex struct {
 	// nodes know it.
 	Keeps []*HoldRef `protobuf:"bytes,7,rep,name=keeps,proto3" json:"keeps,omitempty"`
 	// The session's other requests count as those of other sessions, and only a hold in keeps can be re-entered.
-	Separate      bool `protobuf:"varint,8,opt,name=separate,proto3" json:"separate,omitempty"`
+	Separate bool `protobuf:"varint,8,opt,name=separate,proto3" json:"separate,omitempty"`
+	// How long after its grant or extension the hold is broken; 0: never.
+	TimeLimitMs   int64 `protobuf:"varint,9,opt,name=time_limit_ms,json=timeLimitMs,proto3" json:"time_limit_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -129,6 +131,13 @@ func (x *AcquireMutex) GetSeparate() bool {
 	return false
 }
 
+func (x *AcquireMutex) GetTimeLimitMs() int64 {
+	if x != nil {
+		return x.TimeLimitMs
+	}
+	return 0
+}
+
 type AcquireMutexResult struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Exactly one of the two is set: the grant's token, or the place in line.
@@ -137,7 +146,9 @@ type AcquireMutexResult struct {
 	// 1 for the first in line.
 	Position int64 `protobuf:"varint,3,opt,name=position,proto3" json:"position,omitempty"`
 	// How many times the session now holds it (1 unless re-entrant).
-	Count         int64 `protobuf:"varint,4,opt,name=count,proto3" json:"count,omitempty"`
+	Count int64 `protobuf:"varint,4,opt,name=count,proto3" json:"count,omitempty"`
+	// That of the command. A retry may have one that the first attempt has lost at an older node.
+	TimeLimitMs   int64 `protobuf:"varint,5,opt,name=time_limit_ms,json=timeLimitMs,proto3" json:"time_limit_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -196,6 +207,13 @@ func (x *AcquireMutexResult) GetPosition() int64 {
 func (x *AcquireMutexResult) GetCount() int64 {
 	if x != nil {
 		return x.Count
+	}
+	return 0
+}
+
+func (x *AcquireMutexResult) GetTimeLimitMs() int64 {
+	if x != nil {
+		return x.TimeLimitMs
 	}
 	return 0
 }
@@ -582,7 +600,9 @@ type MutexBreak struct {
 	AtMs   int64                  `protobuf:"varint,4,opt,name=at_ms,json=atMs,proto3" json:"at_ms,omitempty"`
 	Holder *Card                  `protobuf:"bytes,5,opt,name=holder,proto3" json:"holder,omitempty"`
 	// Command.user_name.
-	User          string `protobuf:"bytes,6,opt,name=user,proto3" json:"user,omitempty"`
+	User string `protobuf:"bytes,6,opt,name=user,proto3" json:"user,omitempty"`
+	// From format 18: the hold has reached its time limit.
+	TimedOut      bool `protobuf:"varint,7,opt,name=timed_out,json=timedOut,proto3" json:"timed_out,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -657,6 +677,13 @@ func (x *MutexBreak) GetUser() string {
 		return x.User
 	}
 	return ""
+}
+
+func (x *MutexBreak) GetTimedOut() bool {
+	if x != nil {
+		return x.TimedOut
+	}
+	return false
 }
 
 // LockPart says how much of a mutex is wanted.
@@ -809,7 +836,8 @@ type AcquireLocks struct {
 	// is refused (REASON_DEADLOCK).
 	Keeps []*HoldRef `protobuf:"bytes,7,rep,name=keeps,proto3" json:"keeps,omitempty"`
 	// As in AcquireMutex.
-	Separate      bool `protobuf:"varint,8,opt,name=separate,proto3" json:"separate,omitempty"`
+	Separate      bool  `protobuf:"varint,8,opt,name=separate,proto3" json:"separate,omitempty"`
+	TimeLimitMs   int64 `protobuf:"varint,9,opt,name=time_limit_ms,json=timeLimitMs,proto3" json:"time_limit_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -900,13 +928,22 @@ func (x *AcquireLocks) GetSeparate() bool {
 	return false
 }
 
+func (x *AcquireLocks) GetTimeLimitMs() int64 {
+	if x != nil {
+		return x.TimeLimitMs
+	}
+	return 0
+}
+
 type AcquireLocksResult struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Either the token and a slot for each part, or the place in line.
-	Token         int64    `protobuf:"varint,1,opt,name=token,proto3" json:"token,omitempty"`
-	Slots         []uint32 `protobuf:"varint,2,rep,packed,name=slots,proto3" json:"slots,omitempty"`
-	Ticket        int64    `protobuf:"varint,3,opt,name=ticket,proto3" json:"ticket,omitempty"`
-	Position      int64    `protobuf:"varint,4,opt,name=position,proto3" json:"position,omitempty"`
+	Token    int64    `protobuf:"varint,1,opt,name=token,proto3" json:"token,omitempty"`
+	Slots    []uint32 `protobuf:"varint,2,rep,packed,name=slots,proto3" json:"slots,omitempty"`
+	Ticket   int64    `protobuf:"varint,3,opt,name=ticket,proto3" json:"ticket,omitempty"`
+	Position int64    `protobuf:"varint,4,opt,name=position,proto3" json:"position,omitempty"`
+	// As in AcquireMutexResult.
+	TimeLimitMs   int64 `protobuf:"varint,5,opt,name=time_limit_ms,json=timeLimitMs,proto3" json:"time_limit_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -965,6 +1002,13 @@ func (x *AcquireLocksResult) GetTicket() int64 {
 func (x *AcquireLocksResult) GetPosition() int64 {
 	if x != nil {
 		return x.Position
+	}
+	return 0
+}
+
+func (x *AcquireLocksResult) GetTimeLimitMs() int64 {
+	if x != nil {
+		return x.TimeLimitMs
 	}
 	return 0
 }
@@ -1415,11 +1459,92 @@ func (*SetMutexLimitResult) Descriptor() ([]byte, []int) {
 	return file_conclave_log_v1_mutex_proto_rawDescGZIP(), []int{20}
 }
 
+// ExtendHolds restarts the time limits of holds. It is rejected unless all are current.
+type ExtendHolds struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Holds         []*HoldRef             `protobuf:"bytes,1,rep,name=holds,proto3" json:"holds,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ExtendHolds) Reset() {
+	*x = ExtendHolds{}
+	mi := &file_conclave_log_v1_mutex_proto_msgTypes[21]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ExtendHolds) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ExtendHolds) ProtoMessage() {}
+
+func (x *ExtendHolds) ProtoReflect() protoreflect.Message {
+	mi := &file_conclave_log_v1_mutex_proto_msgTypes[21]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ExtendHolds.ProtoReflect.Descriptor instead.
+func (*ExtendHolds) Descriptor() ([]byte, []int) {
+	return file_conclave_log_v1_mutex_proto_rawDescGZIP(), []int{21}
+}
+
+func (x *ExtendHolds) GetHolds() []*HoldRef {
+	if x != nil {
+		return x.Holds
+	}
+	return nil
+}
+
+type ExtendHoldsResult struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ExtendHoldsResult) Reset() {
+	*x = ExtendHoldsResult{}
+	mi := &file_conclave_log_v1_mutex_proto_msgTypes[22]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ExtendHoldsResult) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ExtendHoldsResult) ProtoMessage() {}
+
+func (x *ExtendHoldsResult) ProtoReflect() protoreflect.Message {
+	mi := &file_conclave_log_v1_mutex_proto_msgTypes[22]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ExtendHoldsResult.ProtoReflect.Descriptor instead.
+func (*ExtendHoldsResult) Descriptor() ([]byte, []int) {
+	return file_conclave_log_v1_mutex_proto_rawDescGZIP(), []int{22}
+}
+
 var File_conclave_log_v1_mutex_proto protoreflect.FileDescriptor
 
 const file_conclave_log_v1_mutex_proto_rawDesc = "" +
 	"\n" +
-	"\x1bconclave/log/v1/mutex.proto\x12\x0fconclave.log.v1\x1a\x1bconclave/log/v1/marks.proto\x1a\x1bconclave/log/v1/types.proto\"\x99\x02\n" +
+	"\x1bconclave/log/v1/mutex.proto\x12\x0fconclave.log.v1\x1a\x1bconclave/log/v1/marks.proto\x1a\x1bconclave/log/v1/types.proto\"\xc7\x02\n" +
 	"\fAcquireMutex\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x19\n" +
 	"\blease_id\x18\x02 \x01(\x03R\aleaseId\x12\x17\n" +
@@ -1428,12 +1553,14 @@ const file_conclave_log_v1_mutex_proto_rawDesc = "" +
 	"\rlock_delay_ms\x18\x05 \x01(\x03R\vlockDelayMs\x12)\n" +
 	"\x04card\x18\x06 \x01(\v2\x15.conclave.log.v1.CardR\x04card\x12.\n" +
 	"\x05keeps\x18\a \x03(\v2\x18.conclave.log.v1.HoldRefR\x05keeps\x12$\n" +
-	"\bseparate\x18\b \x01(\bB\b\xaa\xf4\xbc\x8e\f\x02\b\x12R\bseparate\"t\n" +
+	"\bseparate\x18\b \x01(\bB\b\xaa\xf4\xbc\x8e\f\x02\b\x12R\bseparate\x12,\n" +
+	"\rtime_limit_ms\x18\t \x01(\x03B\b\xaa\xf4\xbc\x8e\f\x02\b\x12R\vtimeLimitMs\"\x98\x01\n" +
 	"\x12AcquireMutexResult\x12\x14\n" +
 	"\x05token\x18\x01 \x01(\x03R\x05token\x12\x16\n" +
 	"\x06ticket\x18\x02 \x01(\x03R\x06ticket\x12\x1a\n" +
 	"\bposition\x18\x03 \x01(\x03R\bposition\x12\x14\n" +
-	"\x05count\x18\x04 \x01(\x03R\x05count\"8\n" +
+	"\x05count\x18\x04 \x01(\x03R\x05count\x12\"\n" +
+	"\rtime_limit_ms\x18\x05 \x01(\x03R\vtimeLimitMs\"8\n" +
 	"\fReleaseMutex\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05token\x18\x02 \x01(\x03R\x05token\"}\n" +
@@ -1461,7 +1588,7 @@ const file_conclave_log_v1_mutex_proto_rawDesc = "" +
 	"\fbroken_token\x18\x01 \x01(\x03R\vbrokenToken\x12-\n" +
 	"\x06holder\x18\x02 \x01(\v2\x15.conclave.log.v1.CardR\x06holder\x12\x1d\n" +
 	"\n" +
-	"next_token\x18\x03 \x01(\x03R\tnextToken\"\xa8\x01\n" +
+	"next_token\x18\x03 \x01(\x03R\tnextToken\"\xc5\x01\n" +
 	"\n" +
 	"MutexBreak\x12\x14\n" +
 	"\x05token\x18\x01 \x01(\x03R\x05token\x12\x14\n" +
@@ -1469,7 +1596,8 @@ const file_conclave_log_v1_mutex_proto_rawDesc = "" +
 	"\x06reason\x18\x03 \x01(\tR\x06reason\x12\x13\n" +
 	"\x05at_ms\x18\x04 \x01(\x03R\x04atMs\x12-\n" +
 	"\x06holder\x18\x05 \x01(\v2\x15.conclave.log.v1.CardR\x06holder\x12\x12\n" +
-	"\x04user\x18\x06 \x01(\tR\x04user\"h\n" +
+	"\x04user\x18\x06 \x01(\tR\x04user\x12\x1b\n" +
+	"\ttimed_out\x18\a \x01(\bR\btimedOut\"h\n" +
 	"\bLockPart\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05units\x18\x02 \x01(\x03R\x05units\x12\x12\n" +
@@ -1480,7 +1608,7 @@ const file_conclave_log_v1_mutex_proto_rawDesc = "" +
 	"\aHoldRef\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04slot\x18\x02 \x01(\rR\x04slot\x12\x14\n" +
-	"\x05token\x18\x03 \x01(\x03R\x05token\"\xb4\x02\n" +
+	"\x05token\x18\x03 \x01(\x03R\x05token\"\xe2\x02\n" +
 	"\fAcquireLocks\x129\n" +
 	"\x05parts\x18\x01 \x03(\v2\x19.conclave.log.v1.LockPartB\b\xaa\xf4\xbc\x8e\f\x02 \x02R\x05parts\x12\x19\n" +
 	"\blease_id\x18\x02 \x01(\x03R\aleaseId\x12\x10\n" +
@@ -1489,12 +1617,14 @@ const file_conclave_log_v1_mutex_proto_rawDesc = "" +
 	"\rlock_delay_ms\x18\x05 \x01(\x03R\vlockDelayMs\x12)\n" +
 	"\x04card\x18\x06 \x01(\v2\x15.conclave.log.v1.CardR\x04card\x12.\n" +
 	"\x05keeps\x18\a \x03(\v2\x18.conclave.log.v1.HoldRefR\x05keeps\x12$\n" +
-	"\bseparate\x18\b \x01(\bB\b\xaa\xf4\xbc\x8e\f\x02\b\x12R\bseparate\"t\n" +
+	"\bseparate\x18\b \x01(\bB\b\xaa\xf4\xbc\x8e\f\x02\b\x12R\bseparate\x12,\n" +
+	"\rtime_limit_ms\x18\t \x01(\x03B\b\xaa\xf4\xbc\x8e\f\x02\b\x12R\vtimeLimitMs\"\x98\x01\n" +
 	"\x12AcquireLocksResult\x12\x14\n" +
 	"\x05token\x18\x01 \x01(\x03R\x05token\x12\x14\n" +
 	"\x05slots\x18\x02 \x03(\rR\x05slots\x12\x16\n" +
 	"\x06ticket\x18\x03 \x01(\x03R\x06ticket\x12\x1a\n" +
-	"\bposition\x18\x04 \x01(\x03R\bposition\"H\n" +
+	"\bposition\x18\x04 \x01(\x03R\bposition\x12\"\n" +
+	"\rtime_limit_ms\x18\x05 \x01(\x03R\vtimeLimitMs\"H\n" +
 	"\fReleaseLocks\x128\n" +
 	"\x05holds\x18\x01 \x03(\v2\x18.conclave.log.v1.HoldRefB\b\xaa\xf4\xbc\x8e\f\x02 \x02R\x05holds\"v\n" +
 	"\x12ReleaseLocksResult\x12,\n" +
@@ -1521,7 +1651,10 @@ const file_conclave_log_v1_mutex_proto_rawDesc = "" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05limit\x18\x02 \x01(\x03R\x05limit\x12\x16\n" +
 	"\x06remove\x18\x03 \x01(\bR\x06remove\"\x15\n" +
-	"\x13SetMutexLimitResultB\xbf\x01\n" +
+	"\x13SetMutexLimitResult\"G\n" +
+	"\vExtendHolds\x128\n" +
+	"\x05holds\x18\x01 \x03(\v2\x18.conclave.log.v1.HoldRefB\b\xaa\xf4\xbc\x8e\f\x02 \x02R\x05holds\"\x13\n" +
+	"\x11ExtendHoldsResultB\xbf\x01\n" +
 	"\x13com.conclave.log.v1B\n" +
 	"MutexProtoP\x01Z>github.com/conclavehq/conclave/proto/gen/conclave/log/v1;logv1\xa2\x02\x03CLX\xaa\x02\x0fConclave.Log.V1\xca\x02\x0fConclave\\Log\\V1\xe2\x02\x1bConclave\\Log\\V1\\GPBMetadata\xea\x02\x11Conclave::Log::V1b\x06proto3"
 
@@ -1537,7 +1670,7 @@ func file_conclave_log_v1_mutex_proto_rawDescGZIP() []byte {
 	return file_conclave_log_v1_mutex_proto_rawDescData
 }
 
-var file_conclave_log_v1_mutex_proto_msgTypes = make([]protoimpl.MessageInfo, 21)
+var file_conclave_log_v1_mutex_proto_msgTypes = make([]protoimpl.MessageInfo, 23)
 var file_conclave_log_v1_mutex_proto_goTypes = []any{
 	(*AcquireMutex)(nil),        // 0: conclave.log.v1.AcquireMutex
 	(*AcquireMutexResult)(nil),  // 1: conclave.log.v1.AcquireMutexResult
@@ -1560,29 +1693,32 @@ var file_conclave_log_v1_mutex_proto_goTypes = []any{
 	(*ChangeLockResult)(nil),    // 18: conclave.log.v1.ChangeLockResult
 	(*SetMutexLimit)(nil),       // 19: conclave.log.v1.SetMutexLimit
 	(*SetMutexLimitResult)(nil), // 20: conclave.log.v1.SetMutexLimitResult
-	(*Card)(nil),                // 21: conclave.log.v1.Card
-	(*Refusal)(nil),             // 22: conclave.log.v1.Refusal
+	(*ExtendHolds)(nil),         // 21: conclave.log.v1.ExtendHolds
+	(*ExtendHoldsResult)(nil),   // 22: conclave.log.v1.ExtendHoldsResult
+	(*Card)(nil),                // 23: conclave.log.v1.Card
+	(*Refusal)(nil),             // 24: conclave.log.v1.Refusal
 }
 var file_conclave_log_v1_mutex_proto_depIdxs = []int32{
-	21, // 0: conclave.log.v1.AcquireMutex.card:type_name -> conclave.log.v1.Card
+	23, // 0: conclave.log.v1.AcquireMutex.card:type_name -> conclave.log.v1.Card
 	10, // 1: conclave.log.v1.AcquireMutex.keeps:type_name -> conclave.log.v1.HoldRef
-	22, // 2: conclave.log.v1.ReleaseMutexResult.refusal:type_name -> conclave.log.v1.Refusal
-	21, // 3: conclave.log.v1.BreakMutexResult.holder:type_name -> conclave.log.v1.Card
-	21, // 4: conclave.log.v1.MutexBreak.holder:type_name -> conclave.log.v1.Card
+	24, // 2: conclave.log.v1.ReleaseMutexResult.refusal:type_name -> conclave.log.v1.Refusal
+	23, // 3: conclave.log.v1.BreakMutexResult.holder:type_name -> conclave.log.v1.Card
+	23, // 4: conclave.log.v1.MutexBreak.holder:type_name -> conclave.log.v1.Card
 	9,  // 5: conclave.log.v1.AcquireLocks.parts:type_name -> conclave.log.v1.LockPart
-	21, // 6: conclave.log.v1.AcquireLocks.card:type_name -> conclave.log.v1.Card
+	23, // 6: conclave.log.v1.AcquireLocks.card:type_name -> conclave.log.v1.Card
 	10, // 7: conclave.log.v1.AcquireLocks.keeps:type_name -> conclave.log.v1.HoldRef
 	10, // 8: conclave.log.v1.ReleaseLocks.holds:type_name -> conclave.log.v1.HoldRef
 	10, // 9: conclave.log.v1.ReleaseLocksResult.lost:type_name -> conclave.log.v1.HoldRef
-	22, // 10: conclave.log.v1.ReleaseLocksResult.refusal:type_name -> conclave.log.v1.Refusal
+	24, // 10: conclave.log.v1.ReleaseLocksResult.refusal:type_name -> conclave.log.v1.Refusal
 	9,  // 11: conclave.log.v1.CancelLocks.parts:type_name -> conclave.log.v1.LockPart
 	10, // 12: conclave.log.v1.ChangeLock.hold:type_name -> conclave.log.v1.HoldRef
 	10, // 13: conclave.log.v1.ChangeLock.keeps:type_name -> conclave.log.v1.HoldRef
-	14, // [14:14] is the sub-list for method output_type
-	14, // [14:14] is the sub-list for method input_type
-	14, // [14:14] is the sub-list for extension type_name
-	14, // [14:14] is the sub-list for extension extendee
-	0,  // [0:14] is the sub-list for field type_name
+	10, // 14: conclave.log.v1.ExtendHolds.holds:type_name -> conclave.log.v1.HoldRef
+	15, // [15:15] is the sub-list for method output_type
+	15, // [15:15] is the sub-list for method input_type
+	15, // [15:15] is the sub-list for extension type_name
+	15, // [15:15] is the sub-list for extension extendee
+	0,  // [0:15] is the sub-list for field type_name
 }
 
 func init() { file_conclave_log_v1_mutex_proto_init() }
@@ -1599,7 +1735,7 @@ func file_conclave_log_v1_mutex_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_conclave_log_v1_mutex_proto_rawDesc), len(file_conclave_log_v1_mutex_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   21,
+			NumMessages:   23,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -32,6 +32,7 @@ func (m *AcquireMutex) CloneVT() *AcquireMutex {
 	r.LockDelayMs = m.LockDelayMs
 	r.Card = m.Card.CloneVT()
 	r.Separate = m.Separate
+	r.TimeLimitMs = m.TimeLimitMs
 	if rhs := m.Keeps; rhs != nil {
 		tmpContainer := make([]*HoldRef, len(rhs))
 		for k, v := range rhs {
@@ -59,6 +60,7 @@ func (m *AcquireMutexResult) CloneVT() *AcquireMutexResult {
 	r.Ticket = m.Ticket
 	r.Position = m.Position
 	r.Count = m.Count
+	r.TimeLimitMs = m.TimeLimitMs
 	if len(m.unknownFields) > 0 {
 		r.unknownFields = make([]byte, len(m.unknownFields))
 		copy(r.unknownFields, m.unknownFields)
@@ -198,6 +200,7 @@ func (m *MutexBreak) CloneVT() *MutexBreak {
 	r.AtMs = m.AtMs
 	r.Holder = m.Holder.CloneVT()
 	r.User = m.User
+	r.TimedOut = m.TimedOut
 	if len(m.unknownFields) > 0 {
 		r.unknownFields = make([]byte, len(m.unknownFields))
 		copy(r.unknownFields, m.unknownFields)
@@ -259,6 +262,7 @@ func (m *AcquireLocks) CloneVT() *AcquireLocks {
 	r.LockDelayMs = m.LockDelayMs
 	r.Card = m.Card.CloneVT()
 	r.Separate = m.Separate
+	r.TimeLimitMs = m.TimeLimitMs
 	if rhs := m.Parts; rhs != nil {
 		tmpContainer := make([]*LockPart, len(rhs))
 		for k, v := range rhs {
@@ -292,6 +296,7 @@ func (m *AcquireLocksResult) CloneVT() *AcquireLocksResult {
 	r.Token = m.Token
 	r.Ticket = m.Ticket
 	r.Position = m.Position
+	r.TimeLimitMs = m.TimeLimitMs
 	if rhs := m.Slots; rhs != nil {
 		tmpContainer := make([]uint32, len(rhs))
 		copy(tmpContainer, rhs)
@@ -478,6 +483,45 @@ func (m *SetMutexLimitResult) CloneMessageVT() proto.Message {
 	return m.CloneVT()
 }
 
+func (m *ExtendHolds) CloneVT() *ExtendHolds {
+	if m == nil {
+		return (*ExtendHolds)(nil)
+	}
+	r := new(ExtendHolds)
+	if rhs := m.Holds; rhs != nil {
+		tmpContainer := make([]*HoldRef, len(rhs))
+		for k, v := range rhs {
+			tmpContainer[k] = v.CloneVT()
+		}
+		r.Holds = tmpContainer
+	}
+	if len(m.unknownFields) > 0 {
+		r.unknownFields = make([]byte, len(m.unknownFields))
+		copy(r.unknownFields, m.unknownFields)
+	}
+	return r
+}
+
+func (m *ExtendHolds) CloneMessageVT() proto.Message {
+	return m.CloneVT()
+}
+
+func (m *ExtendHoldsResult) CloneVT() *ExtendHoldsResult {
+	if m == nil {
+		return (*ExtendHoldsResult)(nil)
+	}
+	r := new(ExtendHoldsResult)
+	if len(m.unknownFields) > 0 {
+		r.unknownFields = make([]byte, len(m.unknownFields))
+		copy(r.unknownFields, m.unknownFields)
+	}
+	return r
+}
+
+func (m *ExtendHoldsResult) CloneMessageVT() proto.Message {
+	return m.CloneVT()
+}
+
 func (m *AcquireMutex) MarshalVT() (dAtA []byte, err error) {
 	if m == nil {
 		return nil, nil
@@ -507,6 +551,11 @@ func (m *AcquireMutex) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 	if m.unknownFields != nil {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
+	}
+	if m.TimeLimitMs != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.TimeLimitMs))
+		i--
+		dAtA[i] = 0x48
 	}
 	if m.Separate {
 		i--
@@ -604,6 +653,11 @@ func (m *AcquireMutexResult) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 	if m.unknownFields != nil {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
+	}
+	if m.TimeLimitMs != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.TimeLimitMs))
+		i--
+		dAtA[i] = 0x28
 	}
 	if m.Count != 0 {
 		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.Count))
@@ -976,6 +1030,16 @@ func (m *MutexBreak) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.TimedOut {
+		i--
+		if m.TimedOut {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x38
+	}
 	if len(m.User) > 0 {
 		i -= len(m.User)
 		copy(dAtA[i:], m.User)
@@ -1160,6 +1224,11 @@ func (m *AcquireLocks) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.TimeLimitMs != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.TimeLimitMs))
+		i--
+		dAtA[i] = 0x48
+	}
 	if m.Separate {
 		i--
 		if m.Separate {
@@ -1256,6 +1325,11 @@ func (m *AcquireLocksResult) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 	if m.unknownFields != nil {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
+	}
+	if m.TimeLimitMs != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.TimeLimitMs))
+		i--
+		dAtA[i] = 0x28
 	}
 	if m.Position != 0 {
 		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.Position))
@@ -1709,6 +1783,84 @@ func (m *SetMutexLimitResult) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 	return len(dAtA) - i, nil
 }
 
+func (m *ExtendHolds) MarshalVT() (dAtA []byte, err error) {
+	if m == nil {
+		return nil, nil
+	}
+	size := m.SizeVT()
+	dAtA = make([]byte, size)
+	n, err := m.MarshalToSizedBufferVT(dAtA[:size])
+	if err != nil {
+		return nil, err
+	}
+	return dAtA[:n], nil
+}
+
+func (m *ExtendHolds) MarshalToVT(dAtA []byte) (int, error) {
+	size := m.SizeVT()
+	return m.MarshalToSizedBufferVT(dAtA[:size])
+}
+
+func (m *ExtendHolds) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
+	if m == nil {
+		return 0, nil
+	}
+	i := len(dAtA)
+	_ = i
+	var l int
+	_ = l
+	if m.unknownFields != nil {
+		i -= len(m.unknownFields)
+		copy(dAtA[i:], m.unknownFields)
+	}
+	if len(m.Holds) > 0 {
+		for iNdEx := len(m.Holds) - 1; iNdEx >= 0; iNdEx-- {
+			size, err := m.Holds[iNdEx].MarshalToSizedBufferVT(dAtA[:i])
+			if err != nil {
+				return 0, err
+			}
+			i -= size
+			i = protohelpers.EncodeVarint(dAtA, i, uint64(size))
+			i--
+			dAtA[i] = 0xa
+		}
+	}
+	return len(dAtA) - i, nil
+}
+
+func (m *ExtendHoldsResult) MarshalVT() (dAtA []byte, err error) {
+	if m == nil {
+		return nil, nil
+	}
+	size := m.SizeVT()
+	dAtA = make([]byte, size)
+	n, err := m.MarshalToSizedBufferVT(dAtA[:size])
+	if err != nil {
+		return nil, err
+	}
+	return dAtA[:n], nil
+}
+
+func (m *ExtendHoldsResult) MarshalToVT(dAtA []byte) (int, error) {
+	size := m.SizeVT()
+	return m.MarshalToSizedBufferVT(dAtA[:size])
+}
+
+func (m *ExtendHoldsResult) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
+	if m == nil {
+		return 0, nil
+	}
+	i := len(dAtA)
+	_ = i
+	var l int
+	_ = l
+	if m.unknownFields != nil {
+		i -= len(m.unknownFields)
+		copy(dAtA[i:], m.unknownFields)
+	}
+	return len(dAtA) - i, nil
+}
+
 func (m *AcquireMutex) SizeVT() (n int) {
 	if m == nil {
 		return 0
@@ -1744,6 +1896,9 @@ func (m *AcquireMutex) SizeVT() (n int) {
 	if m.Separate {
 		n += 2
 	}
+	if m.TimeLimitMs != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.TimeLimitMs))
+	}
 	n += len(m.unknownFields)
 	return n
 }
@@ -1765,6 +1920,9 @@ func (m *AcquireMutexResult) SizeVT() (n int) {
 	}
 	if m.Count != 0 {
 		n += 1 + protohelpers.SizeOfVarint(uint64(m.Count))
+	}
+	if m.TimeLimitMs != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.TimeLimitMs))
 	}
 	n += len(m.unknownFields)
 	return n
@@ -1919,6 +2077,9 @@ func (m *MutexBreak) SizeVT() (n int) {
 	if l > 0 {
 		n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
 	}
+	if m.TimedOut {
+		n += 2
+	}
 	n += len(m.unknownFields)
 	return n
 }
@@ -2003,6 +2164,9 @@ func (m *AcquireLocks) SizeVT() (n int) {
 	if m.Separate {
 		n += 2
 	}
+	if m.TimeLimitMs != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.TimeLimitMs))
+	}
 	n += len(m.unknownFields)
 	return n
 }
@@ -2028,6 +2192,9 @@ func (m *AcquireLocksResult) SizeVT() (n int) {
 	}
 	if m.Position != 0 {
 		n += 1 + protohelpers.SizeOfVarint(uint64(m.Position))
+	}
+	if m.TimeLimitMs != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.TimeLimitMs))
 	}
 	n += len(m.unknownFields)
 	return n
@@ -2182,6 +2349,32 @@ func (m *SetMutexLimitResult) SizeVT() (n int) {
 	return n
 }
 
+func (m *ExtendHolds) SizeVT() (n int) {
+	if m == nil {
+		return 0
+	}
+	var l int
+	_ = l
+	if len(m.Holds) > 0 {
+		for _, e := range m.Holds {
+			l = e.SizeVT()
+			n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
+		}
+	}
+	n += len(m.unknownFields)
+	return n
+}
+
+func (m *ExtendHoldsResult) SizeVT() (n int) {
+	if m == nil {
+		return 0
+	}
+	var l int
+	_ = l
+	n += len(m.unknownFields)
+	return n
+}
+
 func (m *AcquireMutex) UnmarshalVT(dAtA []byte) error {
 	l := len(dAtA)
 	iNdEx := 0
@@ -2285,6 +2478,14 @@ func (m *AcquireMutex) UnmarshalVT(dAtA []byte) error {
 			iNdEx = next
 			v = int(value)
 			m.Separate = bool(v != 0)
+		case 9:
+			m.TimeLimitMs = 0
+			value, next, bad := decode.Varint(dAtA, iNdEx, wire)
+			if bad != nil {
+				return bad
+			}
+			iNdEx = next
+			m.TimeLimitMs = int64(value)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
@@ -2368,6 +2569,14 @@ func (m *AcquireMutexResult) UnmarshalVT(dAtA []byte) error {
 			}
 			iNdEx = next
 			m.Count = int64(value)
+		case 5:
+			m.TimeLimitMs = 0
+			value, next, bad := decode.Varint(dAtA, iNdEx, wire)
+			if bad != nil {
+				return bad
+			}
+			iNdEx = next
+			m.TimeLimitMs = int64(value)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
@@ -2935,6 +3144,15 @@ func (m *MutexBreak) UnmarshalVT(dAtA []byte) error {
 			iNdEx = next
 			m.User = string(dAtA[iNdEx:postIndex])
 			iNdEx = postIndex
+		case 7:
+			var v int
+			value, next, bad := decode.Varint(dAtA, iNdEx, wire)
+			if bad != nil {
+				return bad
+			}
+			iNdEx = next
+			v = int(value)
+			m.TimedOut = bool(v != 0)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
@@ -3221,6 +3439,14 @@ func (m *AcquireLocks) UnmarshalVT(dAtA []byte) error {
 			iNdEx = next
 			v = int(value)
 			m.Separate = bool(v != 0)
+		case 9:
+			m.TimeLimitMs = 0
+			value, next, bad := decode.Varint(dAtA, iNdEx, wire)
+			if bad != nil {
+				return bad
+			}
+			iNdEx = next
+			m.TimeLimitMs = int64(value)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
@@ -3372,6 +3598,14 @@ func (m *AcquireLocksResult) UnmarshalVT(dAtA []byte) error {
 			}
 			iNdEx = next
 			m.Position = int64(value)
+		case 5:
+			m.TimeLimitMs = 0
+			value, next, bad := decode.Varint(dAtA, iNdEx, wire)
+			if bad != nil {
+				return bad
+			}
+			iNdEx = next
+			m.TimeLimitMs = int64(value)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
@@ -3972,6 +4206,119 @@ func (m *SetMutexLimitResult) UnmarshalVT(dAtA []byte) error {
 	}
 	return nil
 }
+func (m *ExtendHolds) UnmarshalVT(dAtA []byte) error {
+	l := len(dAtA)
+	iNdEx := 0
+	for iNdEx < l {
+		preIndex := iNdEx
+		var wire uint64
+		for shift := uint(0); ; shift += 7 {
+			if shift >= 64 {
+				return protohelpers.ErrIntOverflow
+			}
+			if iNdEx >= l {
+				return io.ErrUnexpectedEOF
+			}
+			b := dAtA[iNdEx]
+			iNdEx++
+			wire |= uint64(b&0x7F) << shift
+			if b < 0x80 {
+				break
+			}
+		}
+		fieldNum := int32(wire >> 3)
+		wireType := int(wire & 0x7)
+		if wireType == 4 {
+			return decode.BadTag(wire)
+		}
+		if fieldNum <= 0 {
+			return decode.BadTag(wire)
+		}
+		switch fieldNum {
+		case 1:
+			next, postIndex, bad := decode.Bytes(dAtA, iNdEx, wire)
+			if bad != nil {
+				return bad
+			}
+			iNdEx = next
+			m.Holds = append(m.Holds, &HoldRef{})
+			if err := m.Holds[len(m.Holds)-1].UnmarshalVT(dAtA[iNdEx:postIndex]); err != nil {
+				return err
+			}
+			iNdEx = postIndex
+		default:
+			iNdEx = preIndex
+			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
+			if err != nil {
+				return err
+			}
+			if (skippy < 0) || (iNdEx+skippy) < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			if (iNdEx + skippy) > l {
+				return io.ErrUnexpectedEOF
+			}
+			m.unknownFields = append(m.unknownFields, dAtA[iNdEx:iNdEx+skippy]...)
+			iNdEx += skippy
+		}
+	}
+
+	if iNdEx > l {
+		return io.ErrUnexpectedEOF
+	}
+	return nil
+}
+func (m *ExtendHoldsResult) UnmarshalVT(dAtA []byte) error {
+	l := len(dAtA)
+	iNdEx := 0
+	for iNdEx < l {
+		preIndex := iNdEx
+		var wire uint64
+		for shift := uint(0); ; shift += 7 {
+			if shift >= 64 {
+				return protohelpers.ErrIntOverflow
+			}
+			if iNdEx >= l {
+				return io.ErrUnexpectedEOF
+			}
+			b := dAtA[iNdEx]
+			iNdEx++
+			wire |= uint64(b&0x7F) << shift
+			if b < 0x80 {
+				break
+			}
+		}
+		fieldNum := int32(wire >> 3)
+		wireType := int(wire & 0x7)
+		if wireType == 4 {
+			return decode.BadTag(wire)
+		}
+		if fieldNum <= 0 {
+			return decode.BadTag(wire)
+		}
+		switch fieldNum {
+		default:
+			iNdEx = preIndex
+			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
+			if err != nil {
+				return err
+			}
+			if (skippy < 0) || (iNdEx+skippy) < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			if (iNdEx + skippy) > l {
+				return io.ErrUnexpectedEOF
+			}
+			m.unknownFields = append(m.unknownFields, dAtA[iNdEx:iNdEx+skippy]...)
+			iNdEx += skippy
+		}
+	}
+
+	if iNdEx > l {
+		return io.ErrUnexpectedEOF
+	}
+	return nil
+}
 func (m *AcquireMutex) UnmarshalVTUnsafe(dAtA []byte) error {
 	l := len(dAtA)
 	iNdEx := 0
@@ -4079,6 +4426,14 @@ func (m *AcquireMutex) UnmarshalVTUnsafe(dAtA []byte) error {
 			iNdEx = next
 			v = int(value)
 			m.Separate = bool(v != 0)
+		case 9:
+			m.TimeLimitMs = 0
+			value, next, bad := decode.Varint(dAtA, iNdEx, wire)
+			if bad != nil {
+				return bad
+			}
+			iNdEx = next
+			m.TimeLimitMs = int64(value)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
@@ -4636,6 +4991,14 @@ func (m *AcquireLocks) UnmarshalVTUnsafe(dAtA []byte) error {
 			iNdEx = next
 			v = int(value)
 			m.Separate = bool(v != 0)
+		case 9:
+			m.TimeLimitMs = 0
+			value, next, bad := decode.Varint(dAtA, iNdEx, wire)
+			if bad != nil {
+				return bad
+			}
+			iNdEx = next
+			m.TimeLimitMs = int64(value)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
@@ -4965,6 +5328,68 @@ func (m *SetMutexLimit) UnmarshalVTUnsafe(dAtA []byte) error {
 			iNdEx = next
 			v = int(value)
 			m.Remove = bool(v != 0)
+		default:
+			iNdEx = preIndex
+			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
+			if err != nil {
+				return err
+			}
+			if (skippy < 0) || (iNdEx+skippy) < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			if (iNdEx + skippy) > l {
+				return io.ErrUnexpectedEOF
+			}
+			m.unknownFields = append(m.unknownFields, dAtA[iNdEx:iNdEx+skippy]...)
+			iNdEx += skippy
+		}
+	}
+
+	if iNdEx > l {
+		return io.ErrUnexpectedEOF
+	}
+	return nil
+}
+func (m *ExtendHolds) UnmarshalVTUnsafe(dAtA []byte) error {
+	l := len(dAtA)
+	iNdEx := 0
+	for iNdEx < l {
+		preIndex := iNdEx
+		var wire uint64
+		for shift := uint(0); ; shift += 7 {
+			if shift >= 64 {
+				return protohelpers.ErrIntOverflow
+			}
+			if iNdEx >= l {
+				return io.ErrUnexpectedEOF
+			}
+			b := dAtA[iNdEx]
+			iNdEx++
+			wire |= uint64(b&0x7F) << shift
+			if b < 0x80 {
+				break
+			}
+		}
+		fieldNum := int32(wire >> 3)
+		wireType := int(wire & 0x7)
+		if wireType == 4 {
+			return decode.BadTag(wire)
+		}
+		if fieldNum <= 0 {
+			return decode.BadTag(wire)
+		}
+		switch fieldNum {
+		case 1:
+			next, postIndex, bad := decode.Bytes(dAtA, iNdEx, wire)
+			if bad != nil {
+				return bad
+			}
+			iNdEx = next
+			m.Holds = append(m.Holds, &HoldRef{})
+			if err := m.Holds[len(m.Holds)-1].UnmarshalVTUnsafe(dAtA[iNdEx:postIndex]); err != nil {
+				return err
+			}
+			iNdEx = postIndex
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

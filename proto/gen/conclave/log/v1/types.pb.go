@@ -487,6 +487,60 @@ func (x *Card) GetLabels() map[string]string {
 	return nil
 }
 
+// TimeLimit is the time limit of a hold or a term, from format 18. It is absent if there is none.
+type TimeLimit struct {
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	LimitMs int64                  `protobuf:"varint,1,opt,name=limit_ms,json=limitMs,proto3" json:"limit_ms,omitempty"`
+	// The log clock at which the grant ends, unless it is extended.
+	UntilMs       int64 `protobuf:"varint,2,opt,name=until_ms,json=untilMs,proto3" json:"until_ms,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *TimeLimit) Reset() {
+	*x = TimeLimit{}
+	mi := &file_conclave_log_v1_types_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *TimeLimit) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*TimeLimit) ProtoMessage() {}
+
+func (x *TimeLimit) ProtoReflect() protoreflect.Message {
+	mi := &file_conclave_log_v1_types_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use TimeLimit.ProtoReflect.Descriptor instead.
+func (*TimeLimit) Descriptor() ([]byte, []int) {
+	return file_conclave_log_v1_types_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *TimeLimit) GetLimitMs() int64 {
+	if x != nil {
+		return x.LimitMs
+	}
+	return 0
+}
+
+func (x *TimeLimit) GetUntilMs() int64 {
+	if x != nil {
+		return x.UntilMs
+	}
+	return 0
+}
+
 // Refusal says why a command had no effect, and what the caller needs to act on it.
 type Refusal struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
@@ -511,7 +565,7 @@ type Refusal struct {
 
 func (x *Refusal) Reset() {
 	*x = Refusal{}
-	mi := &file_conclave_log_v1_types_proto_msgTypes[2]
+	mi := &file_conclave_log_v1_types_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -523,7 +577,7 @@ func (x *Refusal) String() string {
 func (*Refusal) ProtoMessage() {}
 
 func (x *Refusal) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_log_v1_types_proto_msgTypes[2]
+	mi := &file_conclave_log_v1_types_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -536,7 +590,7 @@ func (x *Refusal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Refusal.ProtoReflect.Descriptor instead.
 func (*Refusal) Descriptor() ([]byte, []int) {
-	return file_conclave_log_v1_types_proto_rawDescGZIP(), []int{2}
+	return file_conclave_log_v1_types_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *Refusal) GetReason() Reason {
@@ -608,7 +662,7 @@ type Blocked struct {
 
 func (x *Blocked) Reset() {
 	*x = Blocked{}
-	mi := &file_conclave_log_v1_types_proto_msgTypes[3]
+	mi := &file_conclave_log_v1_types_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -620,7 +674,7 @@ func (x *Blocked) String() string {
 func (*Blocked) ProtoMessage() {}
 
 func (x *Blocked) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_log_v1_types_proto_msgTypes[3]
+	mi := &file_conclave_log_v1_types_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -633,7 +687,7 @@ func (x *Blocked) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Blocked.ProtoReflect.Descriptor instead.
 func (*Blocked) Descriptor() ([]byte, []int) {
-	return file_conclave_log_v1_types_proto_rawDescGZIP(), []int{3}
+	return file_conclave_log_v1_types_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *Blocked) GetCard() *Card {
@@ -683,7 +737,10 @@ const file_conclave_log_v1_types_proto_rawDesc = "" +
 	"\x06labels\x18\x06 \x03(\v2!.conclave.log.v1.Card.LabelsEntryR\x06labels\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xa1\x02\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"A\n" +
+	"\tTimeLimit\x12\x19\n" +
+	"\blimit_ms\x18\x01 \x01(\x03R\alimitMs\x12\x19\n" +
+	"\buntil_ms\x18\x02 \x01(\x03R\auntilMs\"\xa1\x02\n" +
 	"\aRefusal\x12/\n" +
 	"\x06reason\x18\x01 \x01(\x0e2\x17.conclave.log.v1.ReasonR\x06reason\x12\x16\n" +
 	"\x06detail\x18\x02 \x01(\tR\x06detail\x12\x1a\n" +
@@ -784,21 +841,22 @@ func file_conclave_log_v1_types_proto_rawDescGZIP() []byte {
 }
 
 var file_conclave_log_v1_types_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_conclave_log_v1_types_proto_msgTypes = make([]protoimpl.MessageInfo, 5)
+var file_conclave_log_v1_types_proto_msgTypes = make([]protoimpl.MessageInfo, 6)
 var file_conclave_log_v1_types_proto_goTypes = []any{
 	(Reason)(0),        // 0: conclave.log.v1.Reason
 	(TicketOutcome)(0), // 1: conclave.log.v1.TicketOutcome
 	(*RequestId)(nil),  // 2: conclave.log.v1.RequestId
 	(*Card)(nil),       // 3: conclave.log.v1.Card
-	(*Refusal)(nil),    // 4: conclave.log.v1.Refusal
-	(*Blocked)(nil),    // 5: conclave.log.v1.Blocked
-	nil,                // 6: conclave.log.v1.Card.LabelsEntry
+	(*TimeLimit)(nil),  // 4: conclave.log.v1.TimeLimit
+	(*Refusal)(nil),    // 5: conclave.log.v1.Refusal
+	(*Blocked)(nil),    // 6: conclave.log.v1.Blocked
+	nil,                // 7: conclave.log.v1.Card.LabelsEntry
 }
 var file_conclave_log_v1_types_proto_depIdxs = []int32{
-	6, // 0: conclave.log.v1.Card.labels:type_name -> conclave.log.v1.Card.LabelsEntry
+	7, // 0: conclave.log.v1.Card.labels:type_name -> conclave.log.v1.Card.LabelsEntry
 	0, // 1: conclave.log.v1.Refusal.reason:type_name -> conclave.log.v1.Reason
 	3, // 2: conclave.log.v1.Refusal.holder:type_name -> conclave.log.v1.Card
-	5, // 3: conclave.log.v1.Refusal.circle:type_name -> conclave.log.v1.Blocked
+	6, // 3: conclave.log.v1.Refusal.circle:type_name -> conclave.log.v1.Blocked
 	3, // 4: conclave.log.v1.Blocked.card:type_name -> conclave.log.v1.Card
 	5, // [5:5] is the sub-list for method output_type
 	5, // [5:5] is the sub-list for method input_type
@@ -818,7 +876,7 @@ func file_conclave_log_v1_types_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_conclave_log_v1_types_proto_rawDesc), len(file_conclave_log_v1_types_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   5,
+			NumMessages:   6,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -32,7 +32,10 @@ type Leader struct {
 	ExpiresInMs int64                  `protobuf:"varint,5,opt,name=expires_in_ms,json=expiresInMs,proto3" json:"expires_in_ms,omitempty"`
 	Priority    int32                  `protobuf:"varint,6,opt,name=priority,proto3" json:"priority,omitempty"`
 	// The revision of the last change of leader or value.
-	Revision      int64 `protobuf:"varint,7,opt,name=revision,proto3" json:"revision,omitempty"`
+	Revision int64 `protobuf:"varint,7,opt,name=revision,proto3" json:"revision,omitempty"`
+	// The time limit, 0 if there is none, and what is left of it.
+	TimeLimitMs   int64 `protobuf:"varint,8,opt,name=time_limit_ms,json=timeLimitMs,proto3" json:"time_limit_ms,omitempty"`
+	TimeLeftMs    int64 `protobuf:"varint,9,opt,name=time_left_ms,json=timeLeftMs,proto3" json:"time_left_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -112,6 +115,20 @@ func (x *Leader) GetPriority() int32 {
 func (x *Leader) GetRevision() int64 {
 	if x != nil {
 		return x.Revision
+	}
+	return 0
+}
+
+func (x *Leader) GetTimeLimitMs() int64 {
+	if x != nil {
+		return x.TimeLimitMs
+	}
+	return 0
+}
+
+func (x *Leader) GetTimeLeftMs() int64 {
+	if x != nil {
+		return x.TimeLeftMs
 	}
 	return 0
 }
@@ -214,9 +231,10 @@ type ElectionInfo struct {
 	// The authenticated user who handed over; empty without authentication.
 	LastHandOverUser string `protobuf:"bytes,7,opt,name=last_hand_over_user,json=lastHandOverUser,proto3" json:"last_hand_over_user,omitempty"`
 	// How long the next term still waits for the leader of one that was ended by force.
-	DelayedForMs  int64 `protobuf:"varint,8,opt,name=delayed_for_ms,json=delayedForMs,proto3" json:"delayed_for_ms,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	DelayedForMs         int64 `protobuf:"varint,8,opt,name=delayed_for_ms,json=delayedForMs,proto3" json:"delayed_for_ms,omitempty"`
+	LastHandOverTimedOut bool  `protobuf:"varint,9,opt,name=last_hand_over_timed_out,json=lastHandOverTimedOut,proto3" json:"last_hand_over_timed_out,omitempty"`
+	unknownFields        protoimpl.UnknownFields
+	sizeCache            protoimpl.SizeCache
 }
 
 func (x *ElectionInfo) Reset() {
@@ -303,6 +321,13 @@ func (x *ElectionInfo) GetDelayedForMs() int64 {
 		return x.DelayedForMs
 	}
 	return 0
+}
+
+func (x *ElectionInfo) GetLastHandOverTimedOut() bool {
+	if x != nil {
+		return x.LastHandOverTimedOut
+	}
+	return false
 }
 
 type GetElection struct {
@@ -526,7 +551,7 @@ var File_conclave_query_v1_election_proto protoreflect.FileDescriptor
 
 const file_conclave_query_v1_election_proto_rawDesc = "" +
 	"\n" +
-	" conclave/query/v1/election.proto\x12\x11conclave.query.v1\x1a\x1bconclave/log/v1/types.proto\x1a\x1cconclave/query/v1/auth.proto\"\xd4\x01\n" +
+	" conclave/query/v1/election.proto\x12\x11conclave.query.v1\x1a\x1bconclave/log/v1/types.proto\x1a\x1cconclave/query/v1/auth.proto\"\x9a\x02\n" +
 	"\x06Leader\x12\x12\n" +
 	"\x04term\x18\x01 \x01(\x03R\x04term\x12\x19\n" +
 	"\blease_id\x18\x02 \x01(\x03R\aleaseId\x12\x14\n" +
@@ -534,14 +559,17 @@ const file_conclave_query_v1_election_proto_rawDesc = "" +
 	"\x04card\x18\x04 \x01(\v2\x15.conclave.log.v1.CardR\x04card\x12\"\n" +
 	"\rexpires_in_ms\x18\x05 \x01(\x03R\vexpiresInMs\x12\x1a\n" +
 	"\bpriority\x18\x06 \x01(\x05R\bpriority\x12\x1a\n" +
-	"\brevision\x18\a \x01(\x03R\brevision\"\xb7\x01\n" +
+	"\brevision\x18\a \x01(\x03R\brevision\x12\"\n" +
+	"\rtime_limit_ms\x18\b \x01(\x03R\vtimeLimitMs\x12 \n" +
+	"\ftime_left_ms\x18\t \x01(\x03R\n" +
+	"timeLeftMs\"\xb7\x01\n" +
 	"\tCandidate\x12\x16\n" +
 	"\x06ticket\x18\x01 \x01(\x03R\x06ticket\x12\x19\n" +
 	"\blease_id\x18\x02 \x01(\x03R\aleaseId\x12\x1a\n" +
 	"\bpriority\x18\x03 \x01(\x05R\bpriority\x12\x14\n" +
 	"\x05value\x18\x04 \x01(\fR\x05value\x12)\n" +
 	"\x04card\x18\x05 \x01(\v2\x15.conclave.log.v1.CardR\x04card\x12\x1a\n" +
-	"\bposition\x18\x06 \x01(\x03R\bposition\"\xe6\x02\n" +
+	"\bposition\x18\x06 \x01(\x03R\bposition\"\x9e\x03\n" +
 	"\fElectionInfo\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x121\n" +
 	"\x06leader\x18\x02 \x01(\v2\x19.conclave.query.v1.LeaderR\x06leader\x12<\n" +
@@ -552,7 +580,8 @@ const file_conclave_query_v1_election_proto_rawDesc = "" +
 	"\x15last_hand_over_reason\x18\x05 \x01(\tR\x12lastHandOverReason\x12/\n" +
 	"\x14last_hand_over_actor\x18\x06 \x01(\tR\x11lastHandOverActor\x12-\n" +
 	"\x13last_hand_over_user\x18\a \x01(\tR\x10lastHandOverUser\x12$\n" +
-	"\x0edelayed_for_ms\x18\b \x01(\x03R\fdelayedForMs\"A\n" +
+	"\x0edelayed_for_ms\x18\b \x01(\x03R\fdelayedForMs\x126\n" +
+	"\x18last_hand_over_timed_out\x18\t \x01(\bR\x14lastHandOverTimedOut\"A\n" +
 	"\vGetElection\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1e\n" +
 	"\n" +

@@ -50,6 +50,16 @@ func (m *Leader) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.TimeLeftMs != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.TimeLeftMs))
+		i--
+		dAtA[i] = 0x48
+	}
+	if m.TimeLimitMs != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.TimeLimitMs))
+		i--
+		dAtA[i] = 0x40
+	}
 	if m.Revision != 0 {
 		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.Revision))
 		i--
@@ -218,6 +228,16 @@ func (m *ElectionInfo) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 	if m.unknownFields != nil {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
+	}
+	if m.LastHandOverTimedOut {
+		i--
+		if m.LastHandOverTimedOut {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x48
 	}
 	if m.DelayedForMs != 0 {
 		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.DelayedForMs))
@@ -522,6 +542,12 @@ func (m *Leader) SizeVT() (n int) {
 	if m.Revision != 0 {
 		n += 1 + protohelpers.SizeOfVarint(uint64(m.Revision))
 	}
+	if m.TimeLimitMs != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.TimeLimitMs))
+	}
+	if m.TimeLeftMs != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.TimeLeftMs))
+	}
 	n += len(m.unknownFields)
 	return n
 }
@@ -599,6 +625,9 @@ func (m *ElectionInfo) SizeVT() (n int) {
 	}
 	if m.DelayedForMs != 0 {
 		n += 1 + protohelpers.SizeOfVarint(uint64(m.DelayedForMs))
+	}
+	if m.LastHandOverTimedOut {
+		n += 2
 	}
 	n += len(m.unknownFields)
 	return n
@@ -780,6 +809,22 @@ func (m *Leader) UnmarshalVT(dAtA []byte) error {
 			}
 			iNdEx = next
 			m.Revision = int64(value)
+		case 8:
+			m.TimeLimitMs = 0
+			value, next, bad := decode.Varint(dAtA, iNdEx, wire)
+			if bad != nil {
+				return bad
+			}
+			iNdEx = next
+			m.TimeLimitMs = int64(value)
+		case 9:
+			m.TimeLeftMs = 0
+			value, next, bad := decode.Varint(dAtA, iNdEx, wire)
+			if bad != nil {
+				return bad
+			}
+			iNdEx = next
+			m.TimeLeftMs = int64(value)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
@@ -1018,6 +1063,15 @@ func (m *ElectionInfo) UnmarshalVT(dAtA []byte) error {
 			}
 			iNdEx = next
 			m.DelayedForMs = int64(value)
+		case 9:
+			var v int
+			value, next, bad := decode.Varint(dAtA, iNdEx, wire)
+			if bad != nil {
+				return bad
+			}
+			iNdEx = next
+			v = int(value)
+			m.LastHandOverTimedOut = bool(v != 0)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

@@ -38,7 +38,10 @@ type MutexHold struct {
 	// Above 0: the session was lost, and the slot is kept free for this long (lock-delay).
 	DelayedForMs int64 `protobuf:"varint,9,opt,name=delayed_for_ms,json=delayedForMs,proto3" json:"delayed_for_ms,omitempty"`
 	// The mutexes for which somebody waits who keeps the hold until then. Only GetMutex has them.
-	WaitsFor      []string `protobuf:"bytes,10,rep,name=waits_for,json=waitsFor,proto3" json:"waits_for,omitempty"`
+	WaitsFor []string `protobuf:"bytes,10,rep,name=waits_for,json=waitsFor,proto3" json:"waits_for,omitempty"`
+	// The time limit, 0 if there is none, and what is left of it.
+	TimeLimitMs   int64 `protobuf:"varint,11,opt,name=time_limit_ms,json=timeLimitMs,proto3" json:"time_limit_ms,omitempty"`
+	TimeLeftMs    int64 `protobuf:"varint,12,opt,name=time_left_ms,json=timeLeftMs,proto3" json:"time_left_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -141,6 +144,20 @@ func (x *MutexHold) GetWaitsFor() []string {
 		return x.WaitsFor
 	}
 	return nil
+}
+
+func (x *MutexHold) GetTimeLimitMs() int64 {
+	if x != nil {
+		return x.TimeLimitMs
+	}
+	return 0
+}
+
+func (x *MutexHold) GetTimeLeftMs() int64 {
+	if x != nil {
+		return x.TimeLeftMs
+	}
+	return 0
 }
 
 // MutexWaiter is one place in line.
@@ -956,7 +973,7 @@ var File_conclave_query_v1_mutex_proto protoreflect.FileDescriptor
 
 const file_conclave_query_v1_mutex_proto_rawDesc = "" +
 	"\n" +
-	"\x1dconclave/query/v1/mutex.proto\x12\x11conclave.query.v1\x1a\x1bconclave/log/v1/mutex.proto\x1a\x1bconclave/log/v1/types.proto\x1a\x1cconclave/query/v1/auth.proto\"\xb2\x02\n" +
+	"\x1dconclave/query/v1/mutex.proto\x12\x11conclave.query.v1\x1a\x1bconclave/log/v1/mutex.proto\x1a\x1bconclave/log/v1/types.proto\x1a\x1cconclave/query/v1/auth.proto\"\xf8\x02\n" +
 	"\tMutexHold\x12\x14\n" +
 	"\x05token\x18\x01 \x01(\x03R\x05token\x12\x19\n" +
 	"\blease_id\x18\x02 \x01(\x03R\aleaseId\x12\x14\n" +
@@ -968,7 +985,10 @@ const file_conclave_query_v1_mutex_proto_rawDesc = "" +
 	"\x04slot\x18\b \x01(\rR\x04slot\x12$\n" +
 	"\x0edelayed_for_ms\x18\t \x01(\x03R\fdelayedForMs\x12\x1b\n" +
 	"\twaits_for\x18\n" +
-	" \x03(\tR\bwaitsFor\"\xb8\x01\n" +
+	" \x03(\tR\bwaitsFor\x12\"\n" +
+	"\rtime_limit_ms\x18\v \x01(\x03R\vtimeLimitMs\x12 \n" +
+	"\ftime_left_ms\x18\f \x01(\x03R\n" +
+	"timeLeftMs\"\xb8\x01\n" +
 	"\vMutexWaiter\x12\x16\n" +
 	"\x06ticket\x18\x01 \x01(\x03R\x06ticket\x12\x19\n" +
 	"\blease_id\x18\x02 \x01(\x03R\aleaseId\x12\x1a\n" +

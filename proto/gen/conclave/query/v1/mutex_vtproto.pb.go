@@ -50,6 +50,16 @@ func (m *MutexHold) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.TimeLeftMs != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.TimeLeftMs))
+		i--
+		dAtA[i] = 0x60
+	}
+	if m.TimeLimitMs != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.TimeLimitMs))
+		i--
+		dAtA[i] = 0x58
+	}
 	if len(m.WaitsFor) > 0 {
 		for iNdEx := len(m.WaitsFor) - 1; iNdEx >= 0; iNdEx-- {
 			i -= len(m.WaitsFor[iNdEx])
@@ -972,6 +982,12 @@ func (m *MutexHold) SizeVT() (n int) {
 			n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
 		}
 	}
+	if m.TimeLimitMs != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.TimeLimitMs))
+	}
+	if m.TimeLeftMs != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.TimeLeftMs))
+	}
 	n += len(m.unknownFields)
 	return n
 }
@@ -1420,6 +1436,22 @@ func (m *MutexHold) UnmarshalVT(dAtA []byte) error {
 			iNdEx = next
 			m.WaitsFor = append(m.WaitsFor, string(dAtA[iNdEx:postIndex]))
 			iNdEx = postIndex
+		case 11:
+			m.TimeLimitMs = 0
+			value, next, bad := decode.Varint(dAtA, iNdEx, wire)
+			if bad != nil {
+				return bad
+			}
+			iNdEx = next
+			m.TimeLimitMs = int64(value)
+		case 12:
+			m.TimeLeftMs = 0
+			value, next, bad := decode.Varint(dAtA, iNdEx, wire)
+			if bad != nil {
+				return bad
+			}
+			iNdEx = next
+			m.TimeLeftMs = int64(value)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

@@ -49,9 +49,13 @@ type ElectionRecord struct {
 	HandOverUser         string `protobuf:"bytes,12,opt,name=hand_over_user,json=handOverUser,proto3" json:"hand_over_user,omitempty"`
 	HandOverUserForgetMs int64  `protobuf:"varint,13,opt,name=hand_over_user_forget_ms,json=handOverUserForgetMs,proto3" json:"hand_over_user_forget_ms,omitempty"`
 	// Set while the next term waits for the resignation of a leader whose term was ended by force.
-	Pending       *PendingHandOver `protobuf:"bytes,14,opt,name=pending,proto3" json:"pending,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Pending *PendingHandOver `protobuf:"bytes,14,opt,name=pending,proto3" json:"pending,omitempty"`
+	// That of the term.
+	TimeLimit *v1.TimeLimit `protobuf:"bytes,15,opt,name=time_limit,json=timeLimit,proto3" json:"time_limit,omitempty"`
+	// The last handover was that of a term at its time limit.
+	HandOverTimedOut bool `protobuf:"varint,16,opt,name=hand_over_timed_out,json=handOverTimedOut,proto3" json:"hand_over_timed_out,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *ElectionRecord) Reset() {
@@ -182,6 +186,20 @@ func (x *ElectionRecord) GetPending() *PendingHandOver {
 	return nil
 }
 
+func (x *ElectionRecord) GetTimeLimit() *v1.TimeLimit {
+	if x != nil {
+		return x.TimeLimit
+	}
+	return nil
+}
+
+func (x *ElectionRecord) GetHandOverTimedOut() bool {
+	if x != nil {
+		return x.HandOverTimedOut
+	}
+	return false
+}
+
 // PendingHandOver is a term that was ended by force, and whose leader may still be running.
 type PendingHandOver struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
@@ -270,6 +288,7 @@ type CandidateRecord struct {
 	Card    *v1.Card               `protobuf:"bytes,3,opt,name=card,proto3" json:"card,omitempty"`
 	// Log clock at which the candidacy ends; 0: with the session.
 	UntilMs       int64 `protobuf:"varint,4,opt,name=until_ms,json=untilMs,proto3" json:"until_ms,omitempty"`
+	TimeLimitMs   int64 `protobuf:"varint,5,opt,name=time_limit_ms,json=timeLimitMs,proto3" json:"time_limit_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -332,11 +351,18 @@ func (x *CandidateRecord) GetUntilMs() int64 {
 	return 0
 }
 
+func (x *CandidateRecord) GetTimeLimitMs() int64 {
+	if x != nil {
+		return x.TimeLimitMs
+	}
+	return 0
+}
+
 var File_conclave_storage_v1_election_proto protoreflect.FileDescriptor
 
 const file_conclave_storage_v1_election_proto_rawDesc = "" +
 	"\n" +
-	"\"conclave/storage/v1/election.proto\x12\x13conclave.storage.v1\x1a\x1bconclave/log/v1/types.proto\"\x98\x04\n" +
+	"\"conclave/storage/v1/election.proto\x12\x13conclave.storage.v1\x1a\x1bconclave/log/v1/types.proto\"\x82\x05\n" +
 	"\x0eElectionRecord\x12\x19\n" +
 	"\blease_id\x18\x01 \x01(\x03R\aleaseId\x12\x12\n" +
 	"\x04term\x18\x02 \x01(\x03R\x04term\x12\x14\n" +
@@ -352,18 +378,22 @@ const file_conclave_storage_v1_election_proto_rawDesc = "" +
 	"\x13hand_over_forget_ms\x18\v \x01(\x03R\x10handOverForgetMs\x12$\n" +
 	"\x0ehand_over_user\x18\f \x01(\tR\fhandOverUser\x126\n" +
 	"\x18hand_over_user_forget_ms\x18\r \x01(\x03R\x14handOverUserForgetMs\x12>\n" +
-	"\apending\x18\x0e \x01(\v2$.conclave.storage.v1.PendingHandOverR\apending\"\x98\x01\n" +
+	"\apending\x18\x0e \x01(\v2$.conclave.storage.v1.PendingHandOverR\apending\x129\n" +
+	"\n" +
+	"time_limit\x18\x0f \x01(\v2\x1a.conclave.log.v1.TimeLimitR\ttimeLimit\x12-\n" +
+	"\x13hand_over_timed_out\x18\x10 \x01(\bR\x10handOverTimedOut\"\x98\x01\n" +
 	"\x0fPendingHandOver\x12\x19\n" +
 	"\blease_id\x18\x01 \x01(\x03R\aleaseId\x12\x12\n" +
 	"\x04term\x18\x02 \x01(\x03R\x04term\x12\x19\n" +
 	"\buntil_ms\x18\x03 \x01(\x03R\auntilMs\x12\x1e\n" +
 	"\vto_lease_id\x18\x04 \x01(\x03R\ttoLeaseId\x12\x1b\n" +
-	"\tto_ticket\x18\x05 \x01(\x03R\btoTicket\"\x88\x01\n" +
+	"\tto_ticket\x18\x05 \x01(\x03R\btoTicket\"\xac\x01\n" +
 	"\x0fCandidateRecord\x12\x19\n" +
 	"\blease_id\x18\x01 \x01(\x03R\aleaseId\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\fR\x05value\x12)\n" +
 	"\x04card\x18\x03 \x01(\v2\x15.conclave.log.v1.CardR\x04card\x12\x19\n" +
-	"\buntil_ms\x18\x04 \x01(\x03R\auntilMsB\xde\x01\n" +
+	"\buntil_ms\x18\x04 \x01(\x03R\auntilMs\x12\"\n" +
+	"\rtime_limit_ms\x18\x05 \x01(\x03R\vtimeLimitMsB\xde\x01\n" +
 	"\x17com.conclave.storage.v1B\rElectionProtoP\x01ZFgithub.com/conclavehq/conclave/proto/gen/conclave/storage/v1;storagev1\xa2\x02\x03CSX\xaa\x02\x13Conclave.Storage.V1\xca\x02\x13Conclave\\Storage\\V1\xe2\x02\x1fConclave\\Storage\\V1\\GPBMetadata\xea\x02\x15Conclave::Storage::V1b\x06proto3"
 
 var (
@@ -384,16 +414,18 @@ var file_conclave_storage_v1_election_proto_goTypes = []any{
 	(*PendingHandOver)(nil), // 1: conclave.storage.v1.PendingHandOver
 	(*CandidateRecord)(nil), // 2: conclave.storage.v1.CandidateRecord
 	(*v1.Card)(nil),         // 3: conclave.log.v1.Card
+	(*v1.TimeLimit)(nil),    // 4: conclave.log.v1.TimeLimit
 }
 var file_conclave_storage_v1_election_proto_depIdxs = []int32{
 	3, // 0: conclave.storage.v1.ElectionRecord.card:type_name -> conclave.log.v1.Card
 	1, // 1: conclave.storage.v1.ElectionRecord.pending:type_name -> conclave.storage.v1.PendingHandOver
-	3, // 2: conclave.storage.v1.CandidateRecord.card:type_name -> conclave.log.v1.Card
-	3, // [3:3] is the sub-list for method output_type
-	3, // [3:3] is the sub-list for method input_type
-	3, // [3:3] is the sub-list for extension type_name
-	3, // [3:3] is the sub-list for extension extendee
-	0, // [0:3] is the sub-list for field type_name
+	4, // 2: conclave.storage.v1.ElectionRecord.time_limit:type_name -> conclave.log.v1.TimeLimit
+	3, // 3: conclave.storage.v1.CandidateRecord.card:type_name -> conclave.log.v1.Card
+	4, // [4:4] is the sub-list for method output_type
+	4, // [4:4] is the sub-list for method input_type
+	4, // [4:4] is the sub-list for extension type_name
+	4, // [4:4] is the sub-list for extension extendee
+	0, // [0:4] is the sub-list for field type_name
 }
 
 func init() { file_conclave_storage_v1_election_proto_init() }

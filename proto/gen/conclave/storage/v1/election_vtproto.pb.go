@@ -37,6 +37,7 @@ func (m *ElectionRecord) CloneVT() *ElectionRecord {
 	r.HandOverUser = m.HandOverUser
 	r.HandOverUserForgetMs = m.HandOverUserForgetMs
 	r.Pending = m.Pending.CloneVT()
+	r.HandOverTimedOut = m.HandOverTimedOut
 	if rhs := m.Value; rhs != nil {
 		tmpBytes := make([]byte, len(rhs))
 		copy(tmpBytes, rhs)
@@ -47,6 +48,13 @@ func (m *ElectionRecord) CloneVT() *ElectionRecord {
 			r.Card = vtpb.CloneVT()
 		} else {
 			r.Card = proto.Clone(rhs).(*v1.Card)
+		}
+	}
+	if rhs := m.TimeLimit; rhs != nil {
+		if vtpb, ok := interface{}(rhs).(interface{ CloneVT() *v1.TimeLimit }); ok {
+			r.TimeLimit = vtpb.CloneVT()
+		} else {
+			r.TimeLimit = proto.Clone(rhs).(*v1.TimeLimit)
 		}
 	}
 	if len(m.unknownFields) > 0 {
@@ -88,6 +96,7 @@ func (m *CandidateRecord) CloneVT() *CandidateRecord {
 	r := new(CandidateRecord)
 	r.LeaseId = m.LeaseId
 	r.UntilMs = m.UntilMs
+	r.TimeLimitMs = m.TimeLimitMs
 	if rhs := m.Value; rhs != nil {
 		tmpBytes := make([]byte, len(rhs))
 		copy(tmpBytes, rhs)
@@ -140,6 +149,40 @@ func (m *ElectionRecord) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 	if m.unknownFields != nil {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
+	}
+	if m.HandOverTimedOut {
+		i--
+		if m.HandOverTimedOut {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x1
+		i--
+		dAtA[i] = 0x80
+	}
+	if m.TimeLimit != nil {
+		if vtmsg, ok := interface{}(m.TimeLimit).(interface {
+			MarshalToSizedBufferVT([]byte) (int, error)
+		}); ok {
+			size, err := vtmsg.MarshalToSizedBufferVT(dAtA[:i])
+			if err != nil {
+				return 0, err
+			}
+			i -= size
+			i = protohelpers.EncodeVarint(dAtA, i, uint64(size))
+		} else {
+			encoded, err := proto.Marshal(m.TimeLimit)
+			if err != nil {
+				return 0, err
+			}
+			i -= len(encoded)
+			copy(dAtA[i:], encoded)
+			i = protohelpers.EncodeVarint(dAtA, i, uint64(len(encoded)))
+		}
+		i--
+		dAtA[i] = 0x7a
 	}
 	if m.Pending != nil {
 		size, err := m.Pending.MarshalToSizedBufferVT(dAtA[:i])
@@ -332,6 +375,11 @@ func (m *CandidateRecord) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.TimeLimitMs != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.TimeLimitMs))
+		i--
+		dAtA[i] = 0x28
+	}
 	if m.UntilMs != 0 {
 		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.UntilMs))
 		i--
@@ -434,6 +482,19 @@ func (m *ElectionRecord) SizeVT() (n int) {
 		l = m.Pending.SizeVT()
 		n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
 	}
+	if m.TimeLimit != nil {
+		if size, ok := interface{}(m.TimeLimit).(interface {
+			SizeVT() int
+		}); ok {
+			l = size.SizeVT()
+		} else {
+			l = proto.Size(m.TimeLimit)
+		}
+		n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
+	}
+	if m.HandOverTimedOut {
+		n += 3
+	}
 	n += len(m.unknownFields)
 	return n
 }
@@ -488,6 +549,9 @@ func (m *CandidateRecord) SizeVT() (n int) {
 	}
 	if m.UntilMs != 0 {
 		n += 1 + protohelpers.SizeOfVarint(uint64(m.UntilMs))
+	}
+	if m.TimeLimitMs != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.TimeLimitMs))
 	}
 	n += len(m.unknownFields)
 	return n
@@ -655,6 +719,36 @@ func (m *ElectionRecord) UnmarshalVT(dAtA []byte) error {
 				return err
 			}
 			iNdEx = postIndex
+		case 15:
+			next, postIndex, bad := decode.Bytes(dAtA, iNdEx, wire)
+			if bad != nil {
+				return bad
+			}
+			iNdEx = next
+			if m.TimeLimit == nil {
+				m.TimeLimit = &v1.TimeLimit{}
+			}
+			if unmarshal, ok := interface{}(m.TimeLimit).(interface {
+				UnmarshalVT([]byte) error
+			}); ok {
+				if err := unmarshal.UnmarshalVT(dAtA[iNdEx:postIndex]); err != nil {
+					return err
+				}
+			} else {
+				if err := proto.Unmarshal(dAtA[iNdEx:postIndex], m.TimeLimit); err != nil {
+					return err
+				}
+			}
+			iNdEx = postIndex
+		case 16:
+			var v int
+			value, next, bad := decode.Varint(dAtA, iNdEx, wire)
+			if bad != nil {
+				return bad
+			}
+			iNdEx = next
+			v = int(value)
+			m.HandOverTimedOut = bool(v != 0)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
@@ -845,6 +939,14 @@ func (m *CandidateRecord) UnmarshalVT(dAtA []byte) error {
 			}
 			iNdEx = next
 			m.UntilMs = int64(value)
+		case 5:
+			m.TimeLimitMs = 0
+			value, next, bad := decode.Varint(dAtA, iNdEx, wire)
+			if bad != nil {
+				return bad
+			}
+			iNdEx = next
+			m.TimeLimitMs = int64(value)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

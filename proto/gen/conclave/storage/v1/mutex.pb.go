@@ -55,7 +55,9 @@ type MutexRecord struct {
 	// The request that the hold came from, if it was one for several mutexes.
 	Ask uint64 `protobuf:"varint,18,opt,name=ask,proto3" json:"ask,omitempty"`
 	// Set while delayed_until_ms waits for the release of a broken hold.
-	Broken        *BrokenHold `protobuf:"bytes,19,opt,name=broken,proto3" json:"broken,omitempty"`
+	Broken *BrokenHold `protobuf:"bytes,19,opt,name=broken,proto3" json:"broken,omitempty"`
+	// That of the hold.
+	TimeLimit     *v1.TimeLimit `protobuf:"bytes,20,opt,name=time_limit,json=timeLimit,proto3" json:"time_limit,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -223,6 +225,13 @@ func (x *MutexRecord) GetBroken() *BrokenHold {
 	return nil
 }
 
+func (x *MutexRecord) GetTimeLimit() *v1.TimeLimit {
+	if x != nil {
+		return x.TimeLimit
+	}
+	return nil
+}
+
 // MutexShareRecord is the hold of one who shares a mutex.
 type MutexShareRecord struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -237,7 +246,8 @@ type MutexShareRecord struct {
 	// Log clock until which the slot of a lost hold is not granted.
 	DelayedUntilMs int64 `protobuf:"varint,8,opt,name=delayed_until_ms,json=delayedUntilMs,proto3" json:"delayed_until_ms,omitempty"`
 	// Set while delayed_until_ms waits for the release of a broken hold.
-	Broken        *BrokenHold `protobuf:"bytes,9,opt,name=broken,proto3" json:"broken,omitempty"`
+	Broken        *BrokenHold   `protobuf:"bytes,9,opt,name=broken,proto3" json:"broken,omitempty"`
+	TimeLimit     *v1.TimeLimit `protobuf:"bytes,10,opt,name=time_limit,json=timeLimit,proto3" json:"time_limit,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -335,6 +345,13 @@ func (x *MutexShareRecord) GetBroken() *BrokenHold {
 	return nil
 }
 
+func (x *MutexShareRecord) GetTimeLimit() *v1.TimeLimit {
+	if x != nil {
+		return x.TimeLimit
+	}
+	return nil
+}
+
 // BrokenHold is a hold that was broken, and whose holder may still be running.
 type BrokenHold struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
@@ -424,7 +441,8 @@ type MutexWaiterRecord struct {
 	// The slot + 1 of the hold that wants to be alone.
 	Upgrades uint32 `protobuf:"varint,9,opt,name=upgrades,proto3" json:"upgrades,omitempty"`
 	// The wait says nothing about the other holds of its session.
-	Separate      bool `protobuf:"varint,10,opt,name=separate,proto3" json:"separate,omitempty"`
+	Separate      bool  `protobuf:"varint,10,opt,name=separate,proto3" json:"separate,omitempty"`
+	TimeLimitMs   int64 `protobuf:"varint,11,opt,name=time_limit_ms,json=timeLimitMs,proto3" json:"time_limit_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -529,11 +547,18 @@ func (x *MutexWaiterRecord) GetSeparate() bool {
 	return false
 }
 
+func (x *MutexWaiterRecord) GetTimeLimitMs() int64 {
+	if x != nil {
+		return x.TimeLimitMs
+	}
+	return 0
+}
+
 var File_conclave_storage_v1_mutex_proto protoreflect.FileDescriptor
 
 const file_conclave_storage_v1_mutex_proto_rawDesc = "" +
 	"\n" +
-	"\x1fconclave/storage/v1/mutex.proto\x12\x13conclave.storage.v1\x1a\x1bconclave/log/v1/mutex.proto\x1a\x1bconclave/log/v1/types.proto\"\xdd\x04\n" +
+	"\x1fconclave/storage/v1/mutex.proto\x12\x13conclave.storage.v1\x1a\x1bconclave/log/v1/mutex.proto\x1a\x1bconclave/log/v1/types.proto\"\x98\x05\n" +
 	"\vMutexRecord\x12\x19\n" +
 	"\blease_id\x18\x01 \x01(\x03R\aleaseId\x12\x14\n" +
 	"\x05token\x18\x02 \x01(\x03R\x05token\x12\x14\n" +
@@ -557,7 +582,9 @@ const file_conclave_storage_v1_mutex_proto_rawDesc = "" +
 	"\x05limit\x18\x10 \x01(\x03R\x05limit\x12\x19\n" +
 	"\bkept_for\x18\x11 \x01(\x03R\akeptFor\x12\x10\n" +
 	"\x03ask\x18\x12 \x01(\x04R\x03ask\x127\n" +
-	"\x06broken\x18\x13 \x01(\v2\x1f.conclave.storage.v1.BrokenHoldR\x06broken\"\xb5\x02\n" +
+	"\x06broken\x18\x13 \x01(\v2\x1f.conclave.storage.v1.BrokenHoldR\x06broken\x129\n" +
+	"\n" +
+	"time_limit\x18\x14 \x01(\v2\x1a.conclave.log.v1.TimeLimitR\ttimeLimit\"\xf0\x02\n" +
 	"\x10MutexShareRecord\x12\x19\n" +
 	"\blease_id\x18\x01 \x01(\x03R\aleaseId\x12\x14\n" +
 	"\x05token\x18\x02 \x01(\x03R\x05token\x12\x14\n" +
@@ -567,13 +594,16 @@ const file_conclave_storage_v1_mutex_proto_rawDesc = "" +
 	"\x06ticket\x18\x06 \x01(\x03R\x06ticket\x12\x10\n" +
 	"\x03ask\x18\a \x01(\x04R\x03ask\x12(\n" +
 	"\x10delayed_until_ms\x18\b \x01(\x03R\x0edelayedUntilMs\x127\n" +
-	"\x06broken\x18\t \x01(\v2\x1f.conclave.storage.v1.BrokenHoldR\x06broken\"\x82\x01\n" +
+	"\x06broken\x18\t \x01(\v2\x1f.conclave.storage.v1.BrokenHoldR\x06broken\x129\n" +
+	"\n" +
+	"time_limit\x18\n" +
+	" \x01(\v2\x1a.conclave.log.v1.TimeLimitR\ttimeLimit\"\x82\x01\n" +
 	"\n" +
 	"BrokenHold\x12\x19\n" +
 	"\blease_id\x18\x01 \x01(\x03R\aleaseId\x12\x14\n" +
 	"\x05token\x18\x02 \x01(\x03R\x05token\x12\x14\n" +
 	"\x05count\x18\x03 \x01(\x03R\x05count\x12-\n" +
-	"\x13lock_delay_until_ms\x18\x04 \x01(\x03R\x10lockDelayUntilMs\"\xe4\x02\n" +
+	"\x13lock_delay_until_ms\x18\x04 \x01(\x03R\x10lockDelayUntilMs\"\x88\x03\n" +
 	"\x11MutexWaiterRecord\x12\x19\n" +
 	"\blease_id\x18\x01 \x01(\x03R\aleaseId\x12)\n" +
 	"\x04card\x18\x02 \x01(\v2\x15.conclave.log.v1.CardR\x04card\x12\"\n" +
@@ -586,7 +616,8 @@ const file_conclave_storage_v1_mutex_proto_rawDesc = "" +
 	"patienceMs\x12\x1a\n" +
 	"\bupgrades\x18\t \x01(\rR\bupgrades\x12\x1a\n" +
 	"\bseparate\x18\n" +
-	" \x01(\bR\bseparateB\xdb\x01\n" +
+	" \x01(\bR\bseparate\x12\"\n" +
+	"\rtime_limit_ms\x18\v \x01(\x03R\vtimeLimitMsB\xdb\x01\n" +
 	"\x17com.conclave.storage.v1B\n" +
 	"MutexProtoP\x01ZFgithub.com/conclavehq/conclave/proto/gen/conclave/storage/v1;storagev1\xa2\x02\x03CSX\xaa\x02\x13Conclave.Storage.V1\xca\x02\x13Conclave\\Storage\\V1\xe2\x02\x1fConclave\\Storage\\V1\\GPBMetadata\xea\x02\x15Conclave::Storage::V1b\x06proto3"
 
@@ -610,23 +641,26 @@ var file_conclave_storage_v1_mutex_proto_goTypes = []any{
 	(*MutexWaiterRecord)(nil), // 3: conclave.storage.v1.MutexWaiterRecord
 	(*v1.Card)(nil),           // 4: conclave.log.v1.Card
 	(*v1.MutexBreak)(nil),     // 5: conclave.log.v1.MutexBreak
-	(*v1.LockPart)(nil),       // 6: conclave.log.v1.LockPart
-	(*v1.HoldRef)(nil),        // 7: conclave.log.v1.HoldRef
+	(*v1.TimeLimit)(nil),      // 6: conclave.log.v1.TimeLimit
+	(*v1.LockPart)(nil),       // 7: conclave.log.v1.LockPart
+	(*v1.HoldRef)(nil),        // 8: conclave.log.v1.HoldRef
 }
 var file_conclave_storage_v1_mutex_proto_depIdxs = []int32{
-	4, // 0: conclave.storage.v1.MutexRecord.card:type_name -> conclave.log.v1.Card
-	5, // 1: conclave.storage.v1.MutexRecord.last_break:type_name -> conclave.log.v1.MutexBreak
-	2, // 2: conclave.storage.v1.MutexRecord.broken:type_name -> conclave.storage.v1.BrokenHold
-	4, // 3: conclave.storage.v1.MutexShareRecord.card:type_name -> conclave.log.v1.Card
-	2, // 4: conclave.storage.v1.MutexShareRecord.broken:type_name -> conclave.storage.v1.BrokenHold
-	4, // 5: conclave.storage.v1.MutexWaiterRecord.card:type_name -> conclave.log.v1.Card
-	6, // 6: conclave.storage.v1.MutexWaiterRecord.parts:type_name -> conclave.log.v1.LockPart
-	7, // 7: conclave.storage.v1.MutexWaiterRecord.keeps:type_name -> conclave.log.v1.HoldRef
-	8, // [8:8] is the sub-list for method output_type
-	8, // [8:8] is the sub-list for method input_type
-	8, // [8:8] is the sub-list for extension type_name
-	8, // [8:8] is the sub-list for extension extendee
-	0, // [0:8] is the sub-list for field type_name
+	4,  // 0: conclave.storage.v1.MutexRecord.card:type_name -> conclave.log.v1.Card
+	5,  // 1: conclave.storage.v1.MutexRecord.last_break:type_name -> conclave.log.v1.MutexBreak
+	2,  // 2: conclave.storage.v1.MutexRecord.broken:type_name -> conclave.storage.v1.BrokenHold
+	6,  // 3: conclave.storage.v1.MutexRecord.time_limit:type_name -> conclave.log.v1.TimeLimit
+	4,  // 4: conclave.storage.v1.MutexShareRecord.card:type_name -> conclave.log.v1.Card
+	2,  // 5: conclave.storage.v1.MutexShareRecord.broken:type_name -> conclave.storage.v1.BrokenHold
+	6,  // 6: conclave.storage.v1.MutexShareRecord.time_limit:type_name -> conclave.log.v1.TimeLimit
+	4,  // 7: conclave.storage.v1.MutexWaiterRecord.card:type_name -> conclave.log.v1.Card
+	7,  // 8: conclave.storage.v1.MutexWaiterRecord.parts:type_name -> conclave.log.v1.LockPart
+	8,  // 9: conclave.storage.v1.MutexWaiterRecord.keeps:type_name -> conclave.log.v1.HoldRef
+	10, // [10:10] is the sub-list for method output_type
+	10, // [10:10] is the sub-list for method input_type
+	10, // [10:10] is the sub-list for extension type_name
+	10, // [10:10] is the sub-list for extension extendee
+	0,  // [0:10] is the sub-list for field type_name
 }
 
 func init() { file_conclave_storage_v1_mutex_proto_init() }

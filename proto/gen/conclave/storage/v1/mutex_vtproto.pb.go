@@ -60,6 +60,13 @@ func (m *MutexRecord) CloneVT() *MutexRecord {
 		copy(tmpBytes, rhs)
 		r.Slots = tmpBytes
 	}
+	if rhs := m.TimeLimit; rhs != nil {
+		if vtpb, ok := interface{}(rhs).(interface{ CloneVT() *v1.TimeLimit }); ok {
+			r.TimeLimit = vtpb.CloneVT()
+		} else {
+			r.TimeLimit = proto.Clone(rhs).(*v1.TimeLimit)
+		}
+	}
 	if len(m.unknownFields) > 0 {
 		r.unknownFields = make([]byte, len(m.unknownFields))
 		copy(r.unknownFields, m.unknownFields)
@@ -89,6 +96,13 @@ func (m *MutexShareRecord) CloneVT() *MutexShareRecord {
 			r.Card = vtpb.CloneVT()
 		} else {
 			r.Card = proto.Clone(rhs).(*v1.Card)
+		}
+	}
+	if rhs := m.TimeLimit; rhs != nil {
+		if vtpb, ok := interface{}(rhs).(interface{ CloneVT() *v1.TimeLimit }); ok {
+			r.TimeLimit = vtpb.CloneVT()
+		} else {
+			r.TimeLimit = proto.Clone(rhs).(*v1.TimeLimit)
 		}
 	}
 	if len(m.unknownFields) > 0 {
@@ -134,6 +148,7 @@ func (m *MutexWaiterRecord) CloneVT() *MutexWaiterRecord {
 	r.PatienceMs = m.PatienceMs
 	r.Upgrades = m.Upgrades
 	r.Separate = m.Separate
+	r.TimeLimitMs = m.TimeLimitMs
 	if rhs := m.Card; rhs != nil {
 		if vtpb, ok := interface{}(rhs).(interface{ CloneVT() *v1.Card }); ok {
 			r.Card = vtpb.CloneVT()
@@ -203,6 +218,30 @@ func (m *MutexRecord) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 	if m.unknownFields != nil {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
+	}
+	if m.TimeLimit != nil {
+		if vtmsg, ok := interface{}(m.TimeLimit).(interface {
+			MarshalToSizedBufferVT([]byte) (int, error)
+		}); ok {
+			size, err := vtmsg.MarshalToSizedBufferVT(dAtA[:i])
+			if err != nil {
+				return 0, err
+			}
+			i -= size
+			i = protohelpers.EncodeVarint(dAtA, i, uint64(size))
+		} else {
+			encoded, err := proto.Marshal(m.TimeLimit)
+			if err != nil {
+				return 0, err
+			}
+			i -= len(encoded)
+			copy(dAtA[i:], encoded)
+			i = protohelpers.EncodeVarint(dAtA, i, uint64(len(encoded)))
+		}
+		i--
+		dAtA[i] = 0x1
+		i--
+		dAtA[i] = 0xa2
 	}
 	if m.Broken != nil {
 		size, err := m.Broken.MarshalToSizedBufferVT(dAtA[:i])
@@ -386,6 +425,28 @@ func (m *MutexShareRecord) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.TimeLimit != nil {
+		if vtmsg, ok := interface{}(m.TimeLimit).(interface {
+			MarshalToSizedBufferVT([]byte) (int, error)
+		}); ok {
+			size, err := vtmsg.MarshalToSizedBufferVT(dAtA[:i])
+			if err != nil {
+				return 0, err
+			}
+			i -= size
+			i = protohelpers.EncodeVarint(dAtA, i, uint64(size))
+		} else {
+			encoded, err := proto.Marshal(m.TimeLimit)
+			if err != nil {
+				return 0, err
+			}
+			i -= len(encoded)
+			copy(dAtA[i:], encoded)
+			i = protohelpers.EncodeVarint(dAtA, i, uint64(len(encoded)))
+		}
+		i--
+		dAtA[i] = 0x52
+	}
 	if m.Broken != nil {
 		size, err := m.Broken.MarshalToSizedBufferVT(dAtA[:i])
 		if err != nil {
@@ -538,6 +599,11 @@ func (m *MutexWaiterRecord) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 	if m.unknownFields != nil {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
+	}
+	if m.TimeLimitMs != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.TimeLimitMs))
+		i--
+		dAtA[i] = 0x58
 	}
 	if m.Separate {
 		i--
@@ -731,6 +797,16 @@ func (m *MutexRecord) SizeVT() (n int) {
 		l = m.Broken.SizeVT()
 		n += 2 + l + protohelpers.SizeOfVarint(uint64(l))
 	}
+	if m.TimeLimit != nil {
+		if size, ok := interface{}(m.TimeLimit).(interface {
+			SizeVT() int
+		}); ok {
+			l = size.SizeVT()
+		} else {
+			l = proto.Size(m.TimeLimit)
+		}
+		n += 2 + l + protohelpers.SizeOfVarint(uint64(l))
+	}
 	n += len(m.unknownFields)
 	return n
 }
@@ -774,6 +850,16 @@ func (m *MutexShareRecord) SizeVT() (n int) {
 	}
 	if m.Broken != nil {
 		l = m.Broken.SizeVT()
+		n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
+	}
+	if m.TimeLimit != nil {
+		if size, ok := interface{}(m.TimeLimit).(interface {
+			SizeVT() int
+		}); ok {
+			l = size.SizeVT()
+		} else {
+			l = proto.Size(m.TimeLimit)
+		}
 		n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
 	}
 	n += len(m.unknownFields)
@@ -862,6 +948,9 @@ func (m *MutexWaiterRecord) SizeVT() (n int) {
 	}
 	if m.Separate {
 		n += 2
+	}
+	if m.TimeLimitMs != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.TimeLimitMs))
 	}
 	n += len(m.unknownFields)
 	return n
@@ -1083,6 +1172,27 @@ func (m *MutexRecord) UnmarshalVT(dAtA []byte) error {
 				return err
 			}
 			iNdEx = postIndex
+		case 20:
+			next, postIndex, bad := decode.Bytes(dAtA, iNdEx, wire)
+			if bad != nil {
+				return bad
+			}
+			iNdEx = next
+			if m.TimeLimit == nil {
+				m.TimeLimit = &v1.TimeLimit{}
+			}
+			if unmarshal, ok := interface{}(m.TimeLimit).(interface {
+				UnmarshalVT([]byte) error
+			}); ok {
+				if err := unmarshal.UnmarshalVT(dAtA[iNdEx:postIndex]); err != nil {
+					return err
+				}
+			} else {
+				if err := proto.Unmarshal(dAtA[iNdEx:postIndex], m.TimeLimit); err != nil {
+					return err
+				}
+			}
+			iNdEx = postIndex
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
@@ -1222,6 +1332,27 @@ func (m *MutexShareRecord) UnmarshalVT(dAtA []byte) error {
 			}
 			if err := m.Broken.UnmarshalVT(dAtA[iNdEx:postIndex]); err != nil {
 				return err
+			}
+			iNdEx = postIndex
+		case 10:
+			next, postIndex, bad := decode.Bytes(dAtA, iNdEx, wire)
+			if bad != nil {
+				return bad
+			}
+			iNdEx = next
+			if m.TimeLimit == nil {
+				m.TimeLimit = &v1.TimeLimit{}
+			}
+			if unmarshal, ok := interface{}(m.TimeLimit).(interface {
+				UnmarshalVT([]byte) error
+			}); ok {
+				if err := unmarshal.UnmarshalVT(dAtA[iNdEx:postIndex]); err != nil {
+					return err
+				}
+			} else {
+				if err := proto.Unmarshal(dAtA[iNdEx:postIndex], m.TimeLimit); err != nil {
+					return err
+				}
 			}
 			iNdEx = postIndex
 		default:
@@ -1474,6 +1605,14 @@ func (m *MutexWaiterRecord) UnmarshalVT(dAtA []byte) error {
 			iNdEx = next
 			v = int(value)
 			m.Separate = bool(v != 0)
+		case 11:
+			m.TimeLimitMs = 0
+			value, next, bad := decode.Varint(dAtA, iNdEx, wire)
+			if bad != nil {
+				return bad
+			}
+			iNdEx = next
+			m.TimeLimitMs = int64(value)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

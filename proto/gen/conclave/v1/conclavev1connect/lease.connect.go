@@ -43,6 +43,12 @@ const (
 	// LeaseServiceCancelRequestProcedure is the fully-qualified name of the LeaseService's
 	// CancelRequest RPC.
 	LeaseServiceCancelRequestProcedure = "/conclave.v1.LeaseService/CancelRequest"
+	// LeaseServiceExtendTimeLimitProcedure is the fully-qualified name of the LeaseService's
+	// ExtendTimeLimit RPC.
+	LeaseServiceExtendTimeLimitProcedure = "/conclave.v1.LeaseService/ExtendTimeLimit"
+	// LeaseServiceAbandonLeaseProcedure is the fully-qualified name of the LeaseService's AbandonLease
+	// RPC.
+	LeaseServiceAbandonLeaseProcedure = "/conclave.v1.LeaseService/AbandonLease"
 	// LeaseServiceGetLeaseProcedure is the fully-qualified name of the LeaseService's GetLease RPC.
 	LeaseServiceGetLeaseProcedure = "/conclave.v1.LeaseService/GetLease"
 	// LeaseServiceListLeasesProcedure is the fully-qualified name of the LeaseService's ListLeases RPC.
@@ -68,6 +74,13 @@ type LeaseServiceClient interface {
 	// token and slot), Campaign, ClaimJobs, AwaitCounter, EnterBarrier, and the waits of LeaveBarrier and TakeRate.
 	// If any other request has taken effect, it fails with ERROR_REASON_WRONG_STATE.
 	CancelRequest(context.Context, *v1.CancelRequestRequest) (*v1.CancelRequestResponse, error)
+	// ExtendTimeLimit restarts the time limits of holds, or that of a term. It fails like a release unless all are
+	// current, and does nothing for a grant without a limit.
+	ExtendTimeLimit(context.Context, *v1.ExtendTimeLimitRequest) (*v1.ExtendTimeLimitResponse, error)
+	// AbandonLease ends a session's holds, terms, partitions and waits for them as its expiry would, with their lock-delays.
+	// It is for a client that has lost the session, and whose code under it has ended. The lease and whatever else it owns
+	// remain until it expires. The call can be repeated.
+	AbandonLease(context.Context, *v1.AbandonLeaseRequest) (*v1.AbandonLeaseResponse, error)
 	// GetLease returns one lease. It can also list or check the session's grants. The user who
 	// opened the session needs no permission.
 	GetLease(context.Context, *v1.GetLeaseRequest) (*v1.GetLeaseResponse, error)
@@ -115,6 +128,18 @@ func NewLeaseServiceClient(httpClient connect.HTTPClient, baseURL string, opts .
 			connect.WithSchema(leaseServiceMethods.ByName("CancelRequest")),
 			connect.WithClientOptions(opts...),
 		),
+		extendTimeLimit: connect.NewClient[v1.ExtendTimeLimitRequest, v1.ExtendTimeLimitResponse](
+			httpClient,
+			baseURL+LeaseServiceExtendTimeLimitProcedure,
+			connect.WithSchema(leaseServiceMethods.ByName("ExtendTimeLimit")),
+			connect.WithClientOptions(opts...),
+		),
+		abandonLease: connect.NewClient[v1.AbandonLeaseRequest, v1.AbandonLeaseResponse](
+			httpClient,
+			baseURL+LeaseServiceAbandonLeaseProcedure,
+			connect.WithSchema(leaseServiceMethods.ByName("AbandonLease")),
+			connect.WithClientOptions(opts...),
+		),
 		getLease: connect.NewClient[v1.GetLeaseRequest, v1.GetLeaseResponse](
 			httpClient,
 			baseURL+LeaseServiceGetLeaseProcedure,
@@ -140,13 +165,15 @@ func NewLeaseServiceClient(httpClient connect.HTTPClient, baseURL string, opts .
 
 // leaseServiceClient implements LeaseServiceClient.
 type leaseServiceClient struct {
-	grantLease    *connect.Client[v1.GrantLeaseRequest, v1.GrantLeaseResponse]
-	revokeLease   *connect.Client[v1.RevokeLeaseRequest, v1.RevokeLeaseResponse]
-	renewLease    *connect.Client[v1.RenewLeaseRequest, v1.RenewLeaseResponse]
-	cancelRequest *connect.Client[v1.CancelRequestRequest, v1.CancelRequestResponse]
-	getLease      *connect.Client[v1.GetLeaseRequest, v1.GetLeaseResponse]
-	listLeases    *connect.Client[v1.ListLeasesRequest, v1.ListLeasesResponse]
-	watchLease    *connect.Client[v1.WatchLeaseRequest, v1.WatchLeaseResponse]
+	grantLease      *connect.Client[v1.GrantLeaseRequest, v1.GrantLeaseResponse]
+	revokeLease     *connect.Client[v1.RevokeLeaseRequest, v1.RevokeLeaseResponse]
+	renewLease      *connect.Client[v1.RenewLeaseRequest, v1.RenewLeaseResponse]
+	cancelRequest   *connect.Client[v1.CancelRequestRequest, v1.CancelRequestResponse]
+	extendTimeLimit *connect.Client[v1.ExtendTimeLimitRequest, v1.ExtendTimeLimitResponse]
+	abandonLease    *connect.Client[v1.AbandonLeaseRequest, v1.AbandonLeaseResponse]
+	getLease        *connect.Client[v1.GetLeaseRequest, v1.GetLeaseResponse]
+	listLeases      *connect.Client[v1.ListLeasesRequest, v1.ListLeasesResponse]
+	watchLease      *connect.Client[v1.WatchLeaseRequest, v1.WatchLeaseResponse]
 }
 
 // GrantLease calls conclave.v1.LeaseService.GrantLease.
@@ -179,6 +206,24 @@ func (c *leaseServiceClient) RenewLease(ctx context.Context, req *v1.RenewLeaseR
 // CancelRequest calls conclave.v1.LeaseService.CancelRequest.
 func (c *leaseServiceClient) CancelRequest(ctx context.Context, req *v1.CancelRequestRequest) (*v1.CancelRequestResponse, error) {
 	response, err := c.cancelRequest.CallUnary(ctx, connect.NewRequest(req))
+	if response != nil {
+		return response.Msg, err
+	}
+	return nil, err
+}
+
+// ExtendTimeLimit calls conclave.v1.LeaseService.ExtendTimeLimit.
+func (c *leaseServiceClient) ExtendTimeLimit(ctx context.Context, req *v1.ExtendTimeLimitRequest) (*v1.ExtendTimeLimitResponse, error) {
+	response, err := c.extendTimeLimit.CallUnary(ctx, connect.NewRequest(req))
+	if response != nil {
+		return response.Msg, err
+	}
+	return nil, err
+}
+
+// AbandonLease calls conclave.v1.LeaseService.AbandonLease.
+func (c *leaseServiceClient) AbandonLease(ctx context.Context, req *v1.AbandonLeaseRequest) (*v1.AbandonLeaseResponse, error) {
+	response, err := c.abandonLease.CallUnary(ctx, connect.NewRequest(req))
 	if response != nil {
 		return response.Msg, err
 	}
@@ -225,6 +270,13 @@ type LeaseServiceHandler interface {
 	// token and slot), Campaign, ClaimJobs, AwaitCounter, EnterBarrier, and the waits of LeaveBarrier and TakeRate.
 	// If any other request has taken effect, it fails with ERROR_REASON_WRONG_STATE.
 	CancelRequest(context.Context, *v1.CancelRequestRequest) (*v1.CancelRequestResponse, error)
+	// ExtendTimeLimit restarts the time limits of holds, or that of a term. It fails like a release unless all are
+	// current, and does nothing for a grant without a limit.
+	ExtendTimeLimit(context.Context, *v1.ExtendTimeLimitRequest) (*v1.ExtendTimeLimitResponse, error)
+	// AbandonLease ends a session's holds, terms, partitions and waits for them as its expiry would, with their lock-delays.
+	// It is for a client that has lost the session, and whose code under it has ended. The lease and whatever else it owns
+	// remain until it expires. The call can be repeated.
+	AbandonLease(context.Context, *v1.AbandonLeaseRequest) (*v1.AbandonLeaseResponse, error)
 	// GetLease returns one lease. It can also list or check the session's grants. The user who
 	// opened the session needs no permission.
 	GetLease(context.Context, *v1.GetLeaseRequest) (*v1.GetLeaseResponse, error)
@@ -268,6 +320,18 @@ func NewLeaseServiceHandler(svc LeaseServiceHandler, opts ...connect.HandlerOpti
 		connect.WithSchema(leaseServiceMethods.ByName("CancelRequest")),
 		connect.WithHandlerOptions(opts...),
 	)
+	leaseServiceExtendTimeLimitHandler := connect.NewUnaryHandlerSimple(
+		LeaseServiceExtendTimeLimitProcedure,
+		svc.ExtendTimeLimit,
+		connect.WithSchema(leaseServiceMethods.ByName("ExtendTimeLimit")),
+		connect.WithHandlerOptions(opts...),
+	)
+	leaseServiceAbandonLeaseHandler := connect.NewUnaryHandlerSimple(
+		LeaseServiceAbandonLeaseProcedure,
+		svc.AbandonLease,
+		connect.WithSchema(leaseServiceMethods.ByName("AbandonLease")),
+		connect.WithHandlerOptions(opts...),
+	)
 	leaseServiceGetLeaseHandler := connect.NewUnaryHandlerSimple(
 		LeaseServiceGetLeaseProcedure,
 		svc.GetLease,
@@ -298,6 +362,10 @@ func NewLeaseServiceHandler(svc LeaseServiceHandler, opts ...connect.HandlerOpti
 			leaseServiceRenewLeaseHandler.ServeHTTP(w, r)
 		case LeaseServiceCancelRequestProcedure:
 			leaseServiceCancelRequestHandler.ServeHTTP(w, r)
+		case LeaseServiceExtendTimeLimitProcedure:
+			leaseServiceExtendTimeLimitHandler.ServeHTTP(w, r)
+		case LeaseServiceAbandonLeaseProcedure:
+			leaseServiceAbandonLeaseHandler.ServeHTTP(w, r)
 		case LeaseServiceGetLeaseProcedure:
 			leaseServiceGetLeaseHandler.ServeHTTP(w, r)
 		case LeaseServiceListLeasesProcedure:
@@ -327,6 +395,14 @@ func (UnimplementedLeaseServiceHandler) RenewLease(context.Context, *v1.RenewLea
 
 func (UnimplementedLeaseServiceHandler) CancelRequest(context.Context, *v1.CancelRequestRequest) (*v1.CancelRequestResponse, error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("conclave.v1.LeaseService.CancelRequest is not implemented"))
+}
+
+func (UnimplementedLeaseServiceHandler) ExtendTimeLimit(context.Context, *v1.ExtendTimeLimitRequest) (*v1.ExtendTimeLimitResponse, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("conclave.v1.LeaseService.ExtendTimeLimit is not implemented"))
+}
+
+func (UnimplementedLeaseServiceHandler) AbandonLease(context.Context, *v1.AbandonLeaseRequest) (*v1.AbandonLeaseResponse, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("conclave.v1.LeaseService.AbandonLease is not implemented"))
 }
 
 func (UnimplementedLeaseServiceHandler) GetLease(context.Context, *v1.GetLeaseRequest) (*v1.GetLeaseResponse, error) {
