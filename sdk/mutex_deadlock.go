@@ -8,7 +8,7 @@ import (
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
 )
 
-// This file records in a context which holds last during a wait. The service detects deadlocks from them.
+// This file records in a context which holds and terms last during a wait. The service detects deadlocks from the holds.
 
 // maxKept limits how many holds a request names that its caller keeps.
 const maxKept = 64
@@ -20,6 +20,8 @@ type kept struct {
 	ref     func() HoldRef
 	held    func() bool
 	before  *kept
+	// election is set instead of ref for a term.
+	election string
 }
 
 type keptKey struct{}
@@ -27,6 +29,22 @@ type keptKey struct{}
 // keptBy returns a copy of ctx by which other locks know that this hold is kept.
 func (h *Hold) keptBy(ctx context.Context) context.Context {
 	return keeping(ctx, &kept{session: h.session, ref: h.Ref, held: h.Held})
+}
+
+// keptBy returns a copy of ctx by which a campaign knows that it is inside this term.
+func (t *Term) keptBy(ctx context.Context) context.Context {
+	return keeping(ctx, &kept{session: t.session, election: t.election.name, held: t.Held})
+}
+
+// isInsideTerm reports whether a campaign would wait for its caller's term. The service rejects that of the term's
+// explicit session by itself.
+func (c *Candidacy) isInsideTerm(ctx context.Context) bool {
+	for k, _ := ctx.Value(keptKey{}).(*kept); k != nil; k = k.before {
+		if k.ref == nil && k.election == c.name && k.session != c.session && sameNamespace(k.session.client, c.client) && k.held() {
+			return true
+		}
+	}
+	return false
 }
 
 func keeping(ctx context.Context, k *kept) context.Context {
@@ -56,7 +74,7 @@ func (c *Client) keptAt(ctx context.Context) iter.Seq[*kept] {
 	return func(yield func(*kept) bool) {
 		k, _ := ctx.Value(keptKey{}).(*kept)
 		for n := 0; k != nil && n < maxKept; k = k.before {
-			if !sameNamespace(k.session.client, c) || !k.held() {
+			if k.ref == nil || !sameNamespace(k.session.client, c) || !k.held() {
 				continue
 			}
 			if n++; !yield(k) {

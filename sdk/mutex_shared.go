@@ -1,6 +1,7 @@
 package conclave
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"strings"
@@ -68,7 +69,7 @@ type Locks struct {
 }
 
 // Locks combines up to 16 mutexes, so that they are locked atomically. None is held during the wait, so
-// their order does not matter. The shortest WithWait of the mutexes applies, and the session options of all.
+// their order does not matter. The shortest WithWait and WithTimeLimit of the mutexes apply, and the session options of all.
 func (c *Client) Locks(mutexes ...*Mutex) *Locks { return &Locks{client: c, mutexes: mutexes} }
 
 // All is Client.Locks with this session as the holder.
@@ -217,7 +218,7 @@ func (l *Locks) request(ctx context.Context, s *Session, wait bool) (Holds, erro
 		Keeps:     s.keptIn(ctx),
 		Separate:  s.shared(),
 	}
-	var delay, bound time.Duration
+	var delay, bound, limit time.Duration
 	purpose := ""
 	for _, m := range l.mutexes {
 		req.Parts = append(req.Parts, &conclavev1.LockPart{Name: m.name, Units: m.units, Room: m.capacity, Upgradable: m.upgradable})
@@ -225,17 +226,20 @@ func (l *Locks) request(ctx context.Context, s *Session, wait bool) (Holds, erro
 		if bound == 0 || 0 < m.wait && m.wait < bound {
 			bound = m.wait
 		}
+		if limit == 0 || m.timeLimit != 0 && m.timeLimit < limit {
+			limit = m.timeLimit
+		}
 		if purpose == "" {
 			purpose = m.purpose
 		}
 	}
-	req.LockDelay, req.Card = optional(delay), s.describe(purpose)
+	req.LockDelay, req.TimeLimit, req.Card = optional(delay), optional(limit), s.describe(purpose)
 	if wait {
 		if req.WaitForever = bound == 0; bound > 0 {
 			req.Wait = durationpb.New(bound)
 		}
 	}
-	_, granted, err := grant.Request[*conclavev1.AcquireLocksRequest, *conclavev1.AcquireLocksResponse]{
+	res, granted, err := grant.Request[*conclavev1.AcquireLocksRequest, *conclavev1.AcquireLocksResponse]{
 		Session: s.lease, Name: l.mutexes[0].name, Method: procedures.AcquireLocks, Req: req, IDField: &req.RequestId,
 		Waits: wait, Queues: s.asHolder(each(l.mutexes, func(m *Mutex) grant.QueueKey { return grant.MutexQueue(m.name) })...),
 	}.Acquire(ctx, l.keys)
@@ -247,7 +251,7 @@ func (l *Locks) request(ctx context.Context, s *Session, wait bool) (Holds, erro
 		holds[i] = m.held(s.keeping(granted[i]).observedAs(l.kind()))
 	}
 	for _, hold := range holds {
-		if err := hold.grant.Err(); err != nil {
+		if err := cmp.Or(hold.grant.Err(), checkTimeLimit(req.TimeLimit, res.GetTimeLimit())); err != nil {
 			_ = holds.Unlock(ctx) // it is retried, or the session is given up
 			return nil, err
 		}

@@ -101,8 +101,10 @@ var (
 	// ErrLost matches every loss: the caller no longer has what it held.
 	ErrLost = fault.ErrLost
 	// ErrBroken means that an administrator ended the hold, term or claim; Message has the reason, and
-	// Actor names the administrator.
-	ErrBroken = fault.NewSentinel("broken by an administrator", fault.Broken)
+	// Actor names the administrator. It also matches ErrTimeLimit.
+	ErrBroken = fault.NewSentinel("broken by an administrator", fault.Broken, fault.TimeLimit)
+	// ErrTimeLimit means that the hold or term was not extended in time; see WithTimeLimit.
+	ErrTimeLimit = fault.NewSentinel("the time limit has passed", fault.TimeLimit)
 	// ErrSessionLost matches every end of a session that its owner did not cause.
 	ErrSessionLost = fault.NewSentinel("the session is lost", fault.SessionLost, fault.SessionExpired)
 	// ErrSessionExpired means that no renewal was acknowledged in time, or that a session with

@@ -14,6 +14,7 @@ import (
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
 	"github.com/conclavehq/conclave/sdk/internal/call"
 	"github.com/conclavehq/conclave/sdk/internal/fault"
+	"github.com/conclavehq/conclave/sdk/internal/grant"
 )
 
 // This file has the sessions that a client opens for callers that name none. Locks, terms, waits for counters and
@@ -188,9 +189,23 @@ func (s *Session) unuse() {
 	own := &s.client.own
 	own.mu.Lock()
 	defer own.mu.Unlock()
-	if s.sharing.uses--; s.sharing.uses == 0 && !own.closed {
+	switch s.sharing.uses--; {
+	case s.sharing.uses > 0 || own.closed:
+	case s.lease.Err() != nil: // closing it lets the successors of its grants start
+		s.sharing.idle.Reset(0)
+	default:
 		s.sharing.idle.Reset(idleSession)
 	}
+}
+
+// unuseAfterLoss ends a term's use of a shared session one TTL after its loss, because the application may never
+// resign. The next leader no longer waits for that then.
+func (s *Session) unuseAfterLoss(term *grant.Grant) {
+	context.AfterFunc(term.Ctx, func() {
+		if s.shared() && errors.Is(term.Err(), ErrLost) && pause.For(s.lease.Ctx, s.TTL()) && s.lease.Err() == nil {
+			term.Settled()
+		}
+	})
 }
 
 func (s *Session) closeIfIdle() {

@@ -166,13 +166,24 @@ class Operation(Request):
     def do_cancel(self):
         self.earlier().stop.set()
 
+    def do_extend(self):
+        self.earlier().hold.extend()
+
+    def do_campaign(self):
+        self.hold = client.election(self.name, **self.seconds(ttl="ttl_ms", time_limit="limit_ms")).campaign()
+        self.release = self.hold.resign
+        self.report_loss(self.hold)
+        return {"token": self.hold.token}
+
     def do_lead(self):
         def lead(term):
             emit(self.id, {"event": "elected", "token": term.token})
             term.lost.wait()
             self.emit_loss(term.lost.error)
 
-        client.election(self.name, **self.seconds(ttl="ttl_ms")).run(lead, self.value, stop=self.stop)
+        client.election(self.name, **self.seconds(ttl="ttl_ms", time_limit="limit_ms")).run(
+            lead, self.value, stop=self.stop
+        )
 
     def do_work(self):
         def handle(job):

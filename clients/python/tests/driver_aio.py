@@ -132,6 +132,19 @@ class Operation(Request):
     async def do_cancel(self):
         self.earlier().task.cancel()
 
+    async def do_extend(self):
+        await self.earlier().hold.extend()
+
+    async def do_campaign(self):
+        async def report_loss():
+            await term.lost.wait()
+            self.emit_loss(term.lost.error)
+
+        election = client.election(self.name, **self.seconds(ttl="ttl_ms", time_limit="limit_ms"))
+        self.hold = term = await election.campaign()
+        self.release, self.task = term.resign, asyncio.create_task(report_loss())
+        return {"token": term.token}
+
     async def do_lead(self):
         async def lead(term):
             emit(self.id, {"event": "elected", "token": term.token})
@@ -140,7 +153,9 @@ class Operation(Request):
             finally:
                 self.emit_loss(term.lost.error)
 
-        await client.election(self.name, **self.seconds(ttl="ttl_ms")).run(lead, self.value)
+        await client.election(self.name, **self.seconds(ttl="ttl_ms", time_limit="limit_ms")).run(
+            lead, self.value
+        )
 
     async def do_work(self):
         async def handle(job):

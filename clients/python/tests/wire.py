@@ -137,7 +137,9 @@ class BlockRequest:
     def lockable(self, client: Any) -> Any:
         """Returns either client's object for a grant that a `with` statement takes."""
         if self.grant == "locks":
-            return client.locks(self.name, f"{self.name}-2", ttl=self.ttl)
+            return client.locks(
+                self.name, f"{self.name}-2", **self.request.seconds(ttl="ttl_ms", time_limit="limit_ms")
+            )
         if self.grant == "barrier":
             return client.barrier(self.name, 1, on_loss="break", ttl=self.ttl)
         return client.lock(self.name, ttl=self.ttl)
@@ -203,7 +205,7 @@ class Request:
 
     def lock_options(self):
         modes = {"shared": self.fields.get("shared", False), "slots": self.fields.get("slots")}
-        return modes | self.seconds(timeout="timeout_ms")
+        return modes | self.seconds(timeout="timeout_ms", time_limit="limit_ms")
 
     def work_options(self):
         times = self.seconds(claim_for="claim_ms", grace="grace_ms", ttl="ttl_ms")

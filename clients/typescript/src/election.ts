@@ -1,21 +1,22 @@
 import { AsyncLocalStorage } from "node:async_hooks";
 import type { Logger } from "./config.js";
-import { afterStart, isTransient, LostError, messageOf, namedIfRejected } from "./errors.js";
+import { afterStart, createError, isTransient, LostError, messageOf, namedIfRejected } from "./errors.js";
 import { ElectionService, type Leader as LeaderMessage } from "./gen/conclave/v1/election_pb.js";
 import { Lost_Kind } from "./gen/conclave/v1/types_pb.js";
 import { acquire, isGone } from "./lease/acquire.js";
 import type { Ending } from "./lease/block.js";
-import { inEnclosedBackground, WaitScope } from "./lease/enclosing.js";
+import { enclosingOwners, inEnclosedBackground, WaitScope } from "./lease/enclosing.js";
 import type { Grant } from "./lease/grants.js";
 import type { Leases } from "./lease/leases.js";
 import { inSharedSession, Wait } from "./lease/wait.js";
 import { checkOptions, knownOptions } from "./options.js";
-import { type CallOptions, callOptions } from "./rpc/rpc.js";
+import { type CallOptions, callOptions, type Rpc } from "./rpc/rpc.js";
 import { follow } from "./rpc/stream.js";
 import type { SessionOptions } from "./session.js";
-import { type Fence, Tenure, type TenureInit } from "./tenure.js";
+import { checkLimit, type Fence, Tenure, type TenureInit } from "./tenure.js";
 import { causedBy, onAbort, pause, Scope } from "./util/abort.js";
-import { checkFunction, checkName, checkSignal, defined } from "./util/arguments.js";
+import { checkFunction, checkName, checkSignal, defined, optionalDuration } from "./util/arguments.js";
+import { inBackground } from "./util/background.js";
 import { Backoff } from "./util/backoff.js";
 import { type Data, textOf, toValue } from "./values.js";
 
@@ -28,6 +29,8 @@ export interface CampaignOptions extends SessionOptions {
   value?: Data;
   /** The candidate with the highest priority leads next; from -1000 to 1000. Default: 0. */
   priority?: number;
+  /** A term is lost after this long without a call of its `extend`; at least 100. Default: no limit. */
+  timeLimitMs?: number;
   /** Ends the wait. It has no effect once the term has begun. */
   signal?: AbortSignal;
   /** How long to wait before rejecting with a `BusyError`; 0 does not wait. Default: no limit. */
@@ -65,6 +68,21 @@ export class Term extends Tenure {
     onAbort(scope.signal, () => scope[Symbol.dispose]());
     this.#init = init;
     this.#signal = scope.signal;
+    onAbort(init.grant.lifetime, () => {
+      if (init.grant.lifetime.reason instanceof LostError) void inBackground(() => this.#leaveSessionLater());
+    });
+  }
+
+  /** The application may never release a lost term. After a TTL, the next leader no longer waits for that. */
+  async #leaveSessionLater(): Promise<void> {
+    const { lease, use } = this.#init;
+    await pause(lease.ttlMs, { signal: lease.lifetime, background: true });
+    if (lease.alive) use?.end();
+  }
+
+  /** @internal Reports whether it is a client's current term of an election. */
+  leads(rpc: Rpc, name: string): boolean {
+    return this.#init.lease.rpc === rpc && this.name === name && this.held;
   }
 
   /** Aborts when the term is lost or resigned, and when `run` is stopped. */
@@ -185,20 +203,36 @@ export class Election {
     const { name } = this;
     const what = `the leadership of "${name}"`;
     const value = toValue(options.value ?? "");
+    const timeLimit = optionalDuration("timeLimitMs", options.timeLimitMs);
     using wait = new Wait(what, options);
+    if (wait.blocks && enclosingOwners().some((owner) => owner instanceof Term && owner.leads(this.#leases.rpc, name)))
+      throw createError("DEADLOCK", `deadlock: the caller has ${what}, and waits for its own term to end`);
     return await inSharedSession(this.#leases, options, wait, async (use) => {
       const { lease } = use;
       const { priority } = options;
       const { grants, response } = await acquire(lease, {
         method: method.campaign,
-        request: { name, leaseId: lease.id, value, priority, card: lease.card, separate: true, ...wait.begin() },
+        request: {
+          name,
+          leaseId: lease.id,
+          value,
+          priority,
+          timeLimit,
+          card: lease.card,
+          separate: true,
+          ...wait.begin(),
+        },
         what,
         signal: wait.signal,
         blocks: wait.blocks,
         keys: ({ term }) => [{ kind: Lost_Kind.ELECTION, name, token: term }],
       });
       const release = (): Promise<unknown> => lease.call(method.resign, { name, term: response.term });
-      return new Term({ lease, grant: grants[0] as Grant, kind: "term", use, release }, stop);
+      return await checkLimit(
+        new Term({ lease, grant: grants[0] as Grant, kind: "term", use, release }, stop),
+        options,
+        response,
+      );
     });
   }
 }

@@ -10,6 +10,7 @@ export type Reason =
   | "SESSION_CLOSED"
   | "LOST"
   | "BROKEN"
+  | "TIME_LIMIT"
   | "RELEASED"
   | "PARTITIONS_CHANGED"
   | "HANDLERS_ABANDONED"
@@ -96,6 +97,7 @@ const classes: Partial<Record<Reason, typeof ConclaveError>> = {
   STALE_REQUEST: OutcomeUnknownError,
   LOST: LostError,
   BROKEN: LostError,
+  TIME_LIMIT: LostError,
   SESSION_LOST: LostError,
   SESSION_EXPIRED: LostError,
   GUARD_FAILED: LostError,

@@ -12,7 +12,7 @@ import { wasClosed } from "./lease/leases.js";
 import type { Use } from "./lease/pool.js";
 import type { Wait } from "./lease/wait.js";
 import type { Rpc } from "./rpc/rpc.js";
-import { type Fence, Possession, Tenure, type TenureInit } from "./tenure.js";
+import { checkLimit, type Fence, Limited, type Possession, Tenure, type TenureInit } from "./tenure.js";
 import { onAbort } from "./util/abort.js";
 import { checkCount, checkFunction, checkName, invalid, optionalDuration } from "./util/arguments.js";
 
@@ -27,6 +27,8 @@ export interface LockOptions {
   slots?: number;
   /** How long the lock stays unavailable after its holder's session has expired. Default: 0. */
   lockDelayMs?: number;
+  /** The hold is lost after this long without a call of its `extend`; at least 100. Default: no limit. */
+  timeLimitMs?: number;
   /** Shown to operators with the hold. */
   purpose?: string;
   /**
@@ -55,11 +57,11 @@ export class Hold extends Tenure {
 }
 
 /** Several exclusive locks that were granted together, with one token. The loss of one is the loss of all. */
-export class Holds extends Possession implements Fence {
+export class Holds extends Limited implements Fence {
   readonly names: readonly string[];
 
   constructor(init: TenureInit, names: readonly string[]) {
-    super(init);
+    super(init, names);
     this.names = names;
   }
 
@@ -157,6 +159,7 @@ function fieldsOf(
     leaseId: lease.id,
     ...wait.begin(),
     lockDelay: optionalDuration("lockDelayMs", options.lockDelayMs),
+    timeLimit: optionalDuration("timeLimitMs", options.timeLimitMs),
     card: { ...lease.card, purpose: options.purpose },
     keeps: kept.flatMap((hold) => (hold.held ? refsOf(hold) : [])).slice(-maxKept),
   };
@@ -180,22 +183,30 @@ export async function takeLock(
   };
 
   if (!shared) {
-    const { grants } = await acquire(lease, {
+    const { grants, response } = await acquire(lease, {
       ...common,
       method: method.acquireMutex,
       request: { ...request, name },
       keys: ({ token }) => [{ kind, name, token }],
     });
-    return hold(grants, ({ token }) => lease.call(method.releaseMutex, { name, token }));
+    return await checkLimit(
+      hold(grants, ({ token }) => lease.call(method.releaseMutex, { name, token })),
+      options,
+      response,
+    );
   }
 
-  const { grants } = await acquire(lease, {
+  const { grants, response } = await acquire(lease, {
     ...common,
     method: method.acquireLocks,
     request: { ...request, ask: use ? 0n : ++lastAsk, parts: [{ name, units: 1n, room: BigInt(options.slots ?? 0) }] },
     keys: ({ token, slots }) => [{ kind, name, token, slot: slots[0] }],
   });
-  return hold(grants, ({ token, slot }) => lease.call(method.releaseLocks, { holds: [{ name, token, slot }] }));
+  return await checkLimit(
+    hold(grants, ({ token, slot }) => lease.call(method.releaseLocks, { holds: [{ name, token, slot }] })),
+    options,
+    response,
+  );
 }
 
 export async function takeLocks(
@@ -205,7 +216,7 @@ export async function takeLocks(
 ): Promise<Holds> {
   const { lease } = use;
   const { method } = MutexService;
-  const { grants } = await acquire(lease, {
+  const { grants, response } = await acquire(lease, {
     method: method.acquireLocks,
     request: { ...fieldsOf(lease, options, wait), separate: true, parts: names.map((name) => ({ name })) },
     what,
@@ -225,7 +236,7 @@ export async function takeLocks(
     const { lost } = await lease.call(method.releaseLocks, { holds });
     if (lost[0]) throw createError("NOT_HELD", `lock "${lost[0].name}" is not held`);
   };
-  return new Holds({ lease, grant, kind: "locks", use, release }, names);
+  return await checkLimit(new Holds({ lease, grant, kind: "locks", use, release }, names), options, response);
 }
 
 /** Releases several locks after the loss of one. Without a permission for that one, a release of all is denied. */

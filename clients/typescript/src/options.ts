@@ -10,8 +10,16 @@ const session = { ttlMs: true, releaseOnDisconnectMs: true } as const;
 const call = { signal, timeoutMs: true } as const;
 const write = { ...call, guard: true, guards: true } as const;
 const span = { prefix: true, end: true } as const;
-const lock = { signal, shared: true, slots: true, lockDelayMs: true, purpose: true, keeps: true } as const;
-const candidacy = { signal, ...session, value: true, priority: true } as const;
+const lock = {
+  signal,
+  shared: true,
+  slots: true,
+  lockDelayMs: true,
+  timeLimitMs: true,
+  purpose: true,
+  keeps: true,
+} as const;
+const candidacy = { signal, ...session, value: true, priority: true, timeLimitMs: true } as const;
 const instance = { status: true, weight: true, metadata: true } as const;
 const job = {
   priority: true,
@@ -56,7 +64,7 @@ export const knownOptions = {
   sessionTryLock: names(lock),
   campaign: names({ ...candidacy, ...call }),
   run: names(candidacy),
-  locks: names({ ...call, ...session, lockDelayMs: true, purpose: true, keeps: true }),
+  locks: names({ ...call, ...session, lockDelayMs: true, timeLimitMs: true, purpose: true, keeps: true }),
   break: names({ ...call, token: true, now: true }),
   handOver: names({ ...call, to: true, reason: true }),
   barrier: names({ onLoss: true }),

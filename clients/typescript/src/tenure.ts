@@ -9,8 +9,9 @@ import {
   named,
   released,
 } from "./errors.js";
+import { LeaseService } from "./gen/conclave/v1/lease_pb.js";
 import type { GuardSchema } from "./gen/conclave/v1/types_pb.js";
-import { holdBack, isGone, releaseFailed } from "./lease/acquire.js";
+import { holdBack, isGone, notUpgraded, releaseFailed } from "./lease/acquire.js";
 import { Block, type Ending } from "./lease/block.js";
 import { confirm } from "./lease/confirm.js";
 import { continueInside } from "./lease/enclosing.js";
@@ -19,6 +20,8 @@ import type { Lease } from "./lease/lease.js";
 import { wasClosed } from "./lease/leases.js";
 import type { Use } from "./lease/pool.js";
 import type { ObservedKind } from "./observer.js";
+import { checkOptions, knownOptions } from "./options.js";
+import { type CallOptions, callOptions } from "./rpc/rpc.js";
 import type { Observed } from "./telemetry.js";
 import { causedBy, onAbort, settles } from "./util/abort.js";
 
@@ -245,8 +248,47 @@ export abstract class Possession implements AsyncDisposable {
   }
 }
 
+/** What can have a time limit: the holds of one or several locks, or a term. */
+export abstract class Limited extends Possession {
+  readonly #lease: Lease;
+  readonly #keys: GrantKey[];
+
+  constructor(init: TenureInit, names: readonly string[] = [init.grant.key.name]) {
+    super(init);
+    this.#lease = init.lease;
+    this.#keys = names.map((name) => ({ ...init.grant.key, name }));
+  }
+
+  /** Restarts its `timeLimitMs`, if it has one. It rejects with a `LostError` if it was lost. */
+  async extend(options: CallOptions = {}): Promise<void> {
+    checkOptions("extend", options, knownOptions.call);
+    this.check();
+    try {
+      await this.#lease.call(LeaseService.method.extendTimeLimit, { grants: this.#keys }, this.#limits(options));
+    } catch (error) {
+      if (isGone(error)) await this.verify(); // it rejects with the cause of the loss
+      throw error;
+    }
+  }
+
+  #limits(options: CallOptions): CallOptions {
+    return { ...callOptions(options), timeoutMs: options.timeoutMs ?? this.#lease.rpc.timeoutMs };
+  }
+}
+
+/** Releases a new grant and rejects if it lacks the time limit of its request. A node of 0.7.0 drops that field. */
+export async function checkLimit<T extends Limited>(
+  granted: T,
+  { timeLimitMs }: { timeLimitMs?: number },
+  { timeLimit }: { timeLimit?: unknown },
+): Promise<T> {
+  if (!timeLimitMs || timeLimit) return granted;
+  await granted.exit();
+  throw notUpgraded("time limits");
+}
+
 /** A hold of one lock, or a term. */
-export abstract class Tenure extends Possession implements Fence {
+export abstract class Tenure extends Limited implements Fence {
   abstract get guard(): Fence["guard"];
 }
 

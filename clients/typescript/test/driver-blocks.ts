@@ -12,6 +12,7 @@ export interface BlockRequest {
   value?: string;
   concurrency?: number;
   ttl_ms?: number;
+  limit_ms?: number;
   linger_ms?: number;
   grace_ms?: number;
 }
@@ -34,13 +35,14 @@ export class DriverBlock {
   /** Makes the library's call. SIGTERM aborts its signal. */
   async run(client: Conclave, stop: AbortController): Promise<void> {
     const { name, grant, form = "plain", concurrency, ttl_ms: ttlMs, grace_ms: graceMs } = this.#request;
+    const timeLimitMs = this.#request.limit_ms;
     process.on("SIGTERM", () => stop.abort());
     const options = { ttlMs, signal: stop.signal };
     const waits = form === "waiting" || form === "late";
     const code = waits ? (granted: Granted) => this.#waiting(client, granted) : this.#inForm(form);
     if (grant === "lock") await client.withLock(name, options, code);
     else if (grant === "term") await client.election(name).run(code, options);
-    else if (grant === "locks") await client.withLocks([name, `${name}-2`], options, code);
+    else if (grant === "locks") await client.withLocks([name, `${name}-2`], { ...options, timeLimitMs }, code);
     else if (grant === "partitions") await client.partitions(name, 1).run(code, options);
     else if (grant === "barrier") await client.barrier(name, 1, { onLoss: "break" }).run(code, options);
     else if (grant === "job") {

@@ -61,6 +61,7 @@ interface State {
   release?: () => Promise<unknown>;
   /** Ends the block of a lock. */
   leave?: () => void;
+  extend?: () => Promise<void>;
   block?: DriverBlock;
   view?: View<ViewState>;
   /** The running jobs, each with a function that ends its handler. */
@@ -142,13 +143,14 @@ function reportLoss(signal: AbortSignal, emit: Emit): void {
 function lock(request: Request, state: State, emit: Emit): Promise<Fields> {
   const outer = states.get(request.inside);
   state.session = (outer ?? states.get(request.session))?.session;
-  const { shared, slots, ttl_ms: ttlMs, timeout_ms: timeoutMs } = request;
-  const options = { shared, slots, ttlMs, timeoutMs, signal: state.controller.signal };
+  const { shared, slots, ttl_ms: ttlMs, timeout_ms: timeoutMs, limit_ms: timeLimitMs } = request;
+  const options = { shared, slots, ttlMs, timeoutMs, timeLimitMs, signal: state.controller.signal };
   return new Promise((resolve, reject) => {
     const block = (hold: Hold): Promise<void> =>
       new Promise((leave) => {
         state.hold = hold;
         state.leave = leave;
+        state.extend = () => hold.extend();
         state.within = AsyncResource.bind((run) => run());
         // Unlike the end of the block, an explicit release reports a failed request.
         state.release = () => Promise.all([hold.release().finally(leave), ended]);
@@ -245,14 +247,25 @@ const operations: Record<string, Operation> = {
     states.get(of)?.controller.abort();
     return {};
   },
-  async lead({ name, value, ttl_ms }, { controller: { signal } }, emit) {
+  async extend({ of }) {
+    await states.get(of)?.extend?.();
+    return {};
+  },
+  async campaign({ name, ttl_ms, limit_ms }, state, emit) {
+    const term = await client.election(name).campaign({ ttlMs: ttl_ms, timeLimitMs: limit_ms });
+    state.extend = () => term.extend();
+    state.release = () => term.release();
+    reportLoss(term.signal, emit);
+    return { token: term.token };
+  },
+  async lead({ name, value, ttl_ms, limit_ms }, { controller: { signal } }, emit) {
     await client.election(name).run(
       async (term) => {
         emit("elected", { token: term.token });
         await new Promise<void>((resolve) => onAbort(term.signal, resolve));
         if (!signal.aborted) emit("lost", describe(term.signal.reason));
       },
-      { value, ttlMs: ttl_ms, signal },
+      { value, ttlMs: ttl_ms, timeLimitMs: limit_ms, signal },
     );
     return {};
   },

@@ -46,6 +46,7 @@ const (
 	Released       = "RELEASED"
 	Lost           = "LOST"
 	Broken         = "BROKEN"
+	TimeLimit      = "TIME_LIMIT"
 	SessionExpired = "SESSION_EXPIRED"
 	SessionLost    = "SESSION_LOST"
 	SessionClosed  = "SESSION_CLOSED"
@@ -60,7 +61,7 @@ const (
 // These are the SDK's Err variables that its lower layers need. Package conclave documents them.
 var (
 	ErrClosed = NewSentinel("the client is closed", Closed)
-	ErrLost   = NewSentinel("lost", Lost, Broken, SessionExpired, SessionLost,
+	ErrLost   = NewSentinel("lost", Lost, Broken, TimeLimit, SessionExpired, SessionLost,
 		StaleToken, NotHeld, StaleReceipt, GuardFailed)
 	ErrReleased          = NewSentinel("released", Released)
 	ErrSessionClosed     = NewSentinel("the session is closed", SessionClosed)

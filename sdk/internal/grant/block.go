@@ -42,6 +42,9 @@ type Blocks struct {
 	open map[*Block]struct{}
 	// afterLast, if set, is called once no block delays the revocation.
 	afterLast func()
+	// running counts the functions that have not finished, even if their blocks are closed. afterCode, if set, follows the last.
+	running   int
+	afterCode func()
 }
 
 // Under calls code while the blocks are open, unless one of their grants has ended. It then returns why.
@@ -85,6 +88,9 @@ func (b *Block) begin() {
 		all.open = make(map[*Block]struct{})
 	}
 	all.open[b] = struct{}{}
+	if !b.implicit {
+		all.running++
+	}
 	b.grant.code.Store(b)
 	b.watch(b.signal)
 }
@@ -101,11 +107,17 @@ func (b *Block) finish() {
 	}
 	all := &b.session.Blocks
 	all.mu.Lock()
-	release := b.release
+	release, idle := b.release, (func())(nil)
+	if !b.finished && !b.implicit {
+		idle = all.codeEndedLocked()
+	}
 	b.finished, b.release = true, nil
 	all.mu.Unlock()
 	if b.end(); release != nil {
 		release()
+	}
+	if idle != nil {
+		idle()
 	}
 }
 

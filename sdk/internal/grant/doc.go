@@ -11,5 +11,6 @@
 //     (context.go). Code that outlasts its grant is reported, and may end the process (exit.go).
 //   - Released: its context ends first, and then the service is told (release.go). The next request waits for that (queues.go).
 //   - Lost: the deadline passes, a check fails, or a stream reports the loss (losses.go, presence*.go).
-//     The client remembers leases that the service may still keep (lapsed.go).
+//     The client remembers leases that the service may still keep (lapsed.go), and gives up their grants when
+//     the code under them has ended (abandon.go).
 package grant

@@ -31,6 +31,11 @@ func (k Key) KindName() string {
 	return strings.ToLower(strings.TrimPrefix(k.Kind.String(), "KIND_"))
 }
 
+// Proto returns the key for a request.
+func (k Key) Proto() *conclavev1.Grant {
+	return &conclavev1.Grant{Kind: k.Kind, Name: k.Name, Token: k.Token, JobId: k.Job, Slot: k.Slot}
+}
+
 // Grant is the common part of holds, terms and claims: a context that is canceled
 // when the session ends, when the grant is lost, or when its owner releases it.
 type Grant struct {
@@ -74,8 +79,7 @@ type OpenGrant struct {
 func checkOf(asked []OpenGrant) []*conclavev1.Grant {
 	check := slices.Grow([]*conclavev1.Grant(nil), len(asked))
 	for _, b := range asked {
-		k := b.Key
-		check = append(check, &conclavev1.Grant{Kind: k.Kind, Name: k.Name, Token: k.Token, JobId: k.Job, Slot: k.Slot})
+		check = append(check, b.Key.Proto())
 	}
 	return check
 }

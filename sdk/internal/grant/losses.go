@@ -154,6 +154,8 @@ func lossOf(errs fault.Builder, lost *conclavev1.Lost) fault.Info {
 	switch lost.GetCause() {
 	case "broken", "handed over", "canceled", "buried", "kicked":
 		e.Reason = fault.Broken
+	case "time limit":
+		e.Reason, e.Message = fault.TimeLimit, "it has reached its time limit"
 	case "timed out":
 		e = TimedOut(e.Token)
 	case "changed":

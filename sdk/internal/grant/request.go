@@ -18,8 +18,8 @@ const (
 	UndoPause = 50 * time.Millisecond
 )
 
-// needsUpgrade is the remedy if a node lacks separate requests and their cancellation.
-const needsUpgrade = "upgrade all nodes to 0.8.0 or later, and finalize the upgrade"
+// NeedsUpgrade is the remedy if a node lacks separate requests, their cancellation or time limits.
+const NeedsUpgrade = "upgrade all nodes to 0.8.0 or later, and finalize the upgrade"
 
 // Request is a request that may join a wait queue, or grant something. If its caller does not get the
 // response, it is canceled (promise R12).
@@ -126,7 +126,7 @@ func isOver(err error) bool {
 func (w Request[Req, Res]) explained(err error) error {
 	req, ok := any(w.Req).(interface{ GetSeparate() bool })
 	if ok && req.GetSeparate() && fault.Is(err, fault.AlreadyHeld, fault.AlreadyWaiting, fault.NotUpgraded) {
-		return w.Session.client.Errors.New(fault.NotUpgraded, "the cluster cannot separate the callers of a shared session; "+needsUpgrade)
+		return w.Session.client.Errors.New(fault.NotUpgraded, "the cluster cannot separate the callers of a shared session; "+NeedsUpgrade)
 	}
 	return err
 }
@@ -199,7 +199,7 @@ func (w Request[Req, Res]) cancel() {
 			return // the worker's other handlers may finish
 		}
 		s.revocable.Store(true)
-		err = fmt.Errorf("%w; %s", err, needsUpgrade)
+		err = fmt.Errorf("%w; %s", err, NeedsUpgrade)
 	}
 	s.giveUp(fmt.Sprintf("a request for %q could not be canceled: %v", w.Name, err))
 }

@@ -68,6 +68,8 @@ type Session struct {
 	// revocable is set if the session was given up only because the cluster cannot cancel a request yet.
 	// Closing it still revokes the lease, which ends that request. The CLI's wrappers rely on this.
 	revocable atomic.Bool
+	// settled is set once Abandon has nothing more to do.
+	settled atomic.Bool
 
 	losses    sync.Once     // starts watchLosses
 	listening atomic.Bool   // whether the loss stream is open

@@ -94,6 +94,10 @@ const (
 )
 
 var notForWrapper = map[string]string{
+	"Abandon/":                               "a wrapper exits after a loss",
+	"Shared/CloseCancelsWaits":               oneSession,
+	"Shared/LostTermFreesItsSession":         oneSession,
+	"TimeLimit/ExtendFindsTheLoss":           "the extension is a command of its own, which only fails",
 	"Ahead/":                                 "a wrapper starts a process for each job, and so claims none ahead",
 	"Enclosed/":                              "a nested command is part of the child's process tree, which ends with the grant",
 	"ExitOnLoss/":                            killsItsChild,

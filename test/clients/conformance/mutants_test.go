@@ -27,6 +27,8 @@ type mutant struct {
 	// Each text in Find occurs once in File, and becomes the one in Replace.
 	File          string
 	Find, Replace []string
+	// Open selects a cluster without logins, whose short tokens would have the same effect as the rule.
+	Open bool
 }
 
 // eachMutant runs a subtest for each mutant of each client.
@@ -61,8 +63,12 @@ func TestMutants(t *testing.T) {
 	production, _ := productionCluster(t)
 	eachMutant(t, func(t *testing.T, client *client, m mutant) {
 		start := client.mutated(t, m) // before any case runs, which a compiler would slow down
+		c := production
+		if m.Open {
+			c = openCluster(t)
+		}
 		t.Parallel()
-		failure, report := (&player{cluster: production, client: client, start: start}).play(t, m.Case, cases[m.Case])
+		failure, report := (&player{cluster: c, client: client, start: start}).play(t, m.Case, cases[m.Case])
 		switch {
 		case failure == "":
 			t.Errorf("the mutant passes %s\n%s", m.Case, report)

@@ -202,6 +202,26 @@ var sdkSessionCases = map[string]func(*rig){
 		r.require(len(r.Calls("RevokeLease")) == 0, "the client revoked a lost session")
 	},
 
+	// Promise R14: the close of a lost session waits for a function that has outlasted its time to stop.
+	"LostSessionIsAbandonedAfterItsCode": func(r *rig) {
+		s, end, signaled := r.sessionOf(r.streamless(profile.Lock), ttl), make(chan struct{}), make(chan struct{})
+		r.Handle("RenewLease", unacknowledged)
+		go s.Mutex("m").Do(r.ctx, func(ctx context.Context, _ *conclave.Hold) error {
+			<-ctx.Done()
+			close(signaled)
+			<-end
+			return nil
+		})
+		r.await("the loss", signaled)
+		r.elapse(ttl / 4)
+		r.must(s.Close(r.brief()))
+		r.elapse(moment)
+		calls := len(r.Calls("AbandonLease"))
+		close(end)
+		r.require(calls == 0, "the session was abandoned while its code was running")
+		r.until("the session to be abandoned", func() bool { return len(r.Calls("AbandonLease")) > 0 })
+	},
+
 	// Promise R12
 	"CanceledUpgradeLeavesTheShare": func(r *rig) {
 		hold, err := r.streamless(profile.Lock).Mutex("m", conclave.Upgradable()).Lock(r.brief())

@@ -247,6 +247,7 @@ class Client:
         ttl: Seconds = DEFAULT_TTL,
         release_on_disconnect: Seconds | None = None,
         lock_delay: Seconds = 0,
+        time_limit: Seconds | None = None,
         purpose: str = "",
         stop: Stop | None = None,
     ) -> Lock:
@@ -255,9 +256,10 @@ class Client:
         Locks share a few sessions, and threads exclude each other too. The wait for the lock ends
         with WaitTimeout after `timeout`, or with Canceled after `stop`. If the holder dies, the next one
         gets the lock after `ttl` plus `lock_delay`. `purpose` is shown to administrators.
+        A hold is lost after `time_limit` without a call of its `extend`.
         """
         source = self._source(ttl, release_on_disconnect)
-        return Lock(source, name, shared, slots, timeout, lock_delay, purpose, stop)
+        return Lock(source, name, shared, slots, timeout, lock_delay, time_limit, purpose, stop)
 
     def locks(
         self,
@@ -266,11 +268,14 @@ class Client:
         ttl: Seconds = DEFAULT_TTL,
         release_on_disconnect: Seconds | None = None,
         lock_delay: Seconds = 0,
+        time_limit: Seconds | None = None,
         purpose: str = "",
         stop: Stop | None = None,
     ) -> Locks:
         """Returns up to 16 mutexes that are acquired and released together. The options are as for `lock`."""
-        return Locks(self._source(ttl, release_on_disconnect), names, timeout, lock_delay, purpose, stop)
+        return Locks(
+            self._source(ttl, release_on_disconnect), names, timeout, lock_delay, time_limit, purpose, stop
+        )
 
     def barrier(
         self,
@@ -303,10 +308,18 @@ class Client:
         return Partitions(self._caller, self._core.lifetime(ttl, release_on_disconnect), name, of, weight)
 
     def election(
-        self, name: str, *, ttl: Seconds = DEFAULT_TTL, release_on_disconnect: Seconds | None = None
+        self,
+        name: str,
+        *,
+        ttl: Seconds = DEFAULT_TTL,
+        release_on_disconnect: Seconds | None = None,
+        time_limit: Seconds | None = None,
     ) -> Election:
-        """Returns an election. If its leader dies, the next one takes over after `ttl`."""
-        return Election(self._source(ttl, release_on_disconnect), name)
+        """Returns an election. If its leader dies, the next one takes over after `ttl`.
+
+        A term is lost after `time_limit` without a call of its `extend`.
+        """
+        return Election(self._source(ttl, release_on_disconnect), name, time_limit)
 
     def _source(self, ttl: Seconds, release_on_disconnect: Seconds | None) -> Source:
         return Source(self._caller, self._pool, self._core.lifetime(ttl, release_on_disconnect))

@@ -6,21 +6,23 @@ from dataclasses import dataclass
 from typing import Any, cast
 
 from . import api
-from ._grant.grants import Key
+from ._grant.grants import Grant, Key
 from ._grant.owned import mark_ran
 from ._grant.repeat import SETBACKS, repeat
 from ._grant.results import outcome, rejection
+from ._grant.running import in_term
 from ._keys.kv import Fence
 from ._lease.lease import Lease
-from ._lease.tenure import Ask, Source, Tenure
+from ._lease.limited import Limited, limit_field
+from ._lease.tenure import Ask, Source
 from ._method import Unary
 from ._observer import UNOBSERVED
 from ._rpc.stream import REOPEN_IDLE, Feed, Stream
 from ._runtime.log import log
 from ._runtime.signal import Signal, Stop, signal_of
-from ._runtime.steps import block, blocking
+from ._runtime.steps import block, blocking, until
 from ._values import Data, Payload, Seconds, check_name, check_seconds, from_value, number, to_value
-from .errors import Canceled, Error, Lost
+from .errors import Canceled, Deadlock, Error, Lost
 
 
 @dataclass(frozen=True, slots=True)
@@ -42,8 +44,22 @@ def _leader(leader: api.Leader | None) -> Leader | None:
     return Leader(from_value(leader.get("value")), number(leader, "term"), identity)
 
 
-class Term(Tenure):
+class Term(Limited):
     """A period of leadership."""
+
+    def __init__(self, source: Source, ask: Ask[Any, Any], grant: Grant) -> None:
+        super().__init__(source, ask, grant)
+        grant.ended.subscribe(self._on_end)
+
+    def _on_end(self) -> None:
+        if isinstance(self._grant.ended.error, Lost) and not self._ask.lease.ended.fired:
+            self._core.tasks.spawn(self._leave_session_later())
+
+    async def _leave_session_later(self) -> None:
+        """The application may never resign. After a TTL, the next leader no longer waits for that."""
+        lease = self._ask.lease
+        if not await until((lease.ended, self._running.stopped), lease.ttl) and lease.alive():
+            self._ask.leave_session()
 
     def _observe(self) -> None:
         super()._observe()
@@ -82,14 +98,17 @@ class _Campaign(Ask[api.CampaignRequest, api.CampaignResponse]):
     method = api.CAMPAIGN
     kind = "term"
 
-    def __init__(self, lease: Lease, name: str, value: api.Value, priority: int) -> None:
+    def __init__(
+        self, lease: Lease, name: str, value: api.Value, priority: int, limit: dict[str, Any]
+    ) -> None:
         super().__init__(lease, f"the leadership of {name!r}")
         self.name = name
         self.value = value
         self.priority = priority
+        self.limit = limit
 
     def request(self, wait: dict[str, Any]) -> api.CampaignRequest:
-        request = {"name": self.name, "leaseId": self.lease.id, "value": self.value, **wait}
+        request = {"name": self.name, "leaseId": self.lease.id, "value": self.value, **self.limit, **wait}
         return cast(api.CampaignRequest, request | {"priority": self.priority, "separate": True})
 
     def keys(self, response: api.CampaignResponse) -> list[Key]:
@@ -102,9 +121,10 @@ class _Campaign(Ask[api.CampaignRequest, api.CampaignResponse]):
 class Election:
     """Elects one leader among the candidates, in FIFO order."""
 
-    def __init__(self, source: Source, name: str) -> None:
+    def __init__(self, source: Source, name: str, time_limit: Seconds | None) -> None:
         self.name = check_name("leader election", name)
         self._source = source
+        self._limit = limit_field(time_limit)
 
     @blocking
     async def campaign(
@@ -120,8 +140,12 @@ class Election:
         return term
 
     async def _campaign(self, value: api.Value, priority: int, timeout: float | None, stop: Signal) -> Term:
+        if timeout != 0 and in_term(self._source.caller.core, self.name):
+            raise Deadlock(
+                f"deadlock: the caller leads {self.name!r}, and waits for its own term to end", "DEADLOCK"
+            )
         return await self._source.acquire(
-            Term, lambda lease: _Campaign(lease, self.name, value, priority), timeout, stop
+            Term, lambda lease: _Campaign(lease, self.name, value, priority, self._limit), timeout, stop
         )
 
     def run(

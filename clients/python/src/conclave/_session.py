@@ -37,11 +37,12 @@ class Session(Owned, Block):
         slots: int | None = None,
         timeout: Seconds | None = None,
         lock_delay: Seconds = 0,
+        time_limit: Seconds | None = None,
         purpose: str = "",
         stop: Stop | None = None,
     ) -> Lock:
         """Like `Client.lock`, but the lock belongs to this session."""
-        return Lock(self._source, name, shared, slots, timeout, lock_delay, purpose, stop)
+        return Lock(self._source, name, shared, slots, timeout, lock_delay, time_limit, purpose, stop)
 
     @blocking
     async def close(self) -> None:

@@ -96,7 +96,7 @@ function ignoredSeparate(error: unknown): boolean {
   return hasReason(error, "ALREADY_HELD", "ALREADY_WAITING");
 }
 
-function notUpgraded(what: string, cause: unknown): ConclaveError {
+export function notUpgraded(what: string, cause?: unknown): ConclaveError {
   const message = `a node does not know ${what}; upgrade the cluster, and finalize the upgrade`;
   return createError("NOT_UPGRADED", message, { cause });
 }

@@ -31,6 +31,11 @@ export function inHandler(): boolean {
   return openBlocks().some((block) => block.isJob);
 }
 
+/** Returns the holds, terms and claims under which the caller runs. */
+export function enclosingOwners(): Owner[] {
+  return openBlocks().map((block) => block.owner);
+}
+
 /** Runs code, and the asynchronous work that it starts, as part of a block. */
 export function runInside<T>(block: Enclosing, code: () => T): T {
   return storage.run([...openBlocks(), block], code);

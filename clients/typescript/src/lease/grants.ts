@@ -35,6 +35,7 @@ export function lossError(lost: Lost): ConclaveError {
   const why = `${lost.cause || "the session no longer holds it"}${by}${lost.reason ? `: ${lost.reason}` : ""}`;
   if (lost.kind === Lost_Kind.UNSPECIFIED) return createError("SESSION_LOST", `the session was lost (${why})`);
   if (lost.cause === "changed") return createError("PARTITIONS_CHANGED", `${describeGrant(lost)} has changed`);
+  if (lost.cause === "time limit") return createError("TIME_LIMIT", `${describeGrant(lost)} was lost (${why})`);
   const broken = ["broken", "handed over", "canceled", "buried", "kicked"].includes(lost.cause);
   const loss = createError(broken ? "BROKEN" : "LOST", `${describeGrant(lost)} was lost (${why})`);
   if (lost.cause === "timed out") timedOut.add(loss);

@@ -4,6 +4,7 @@ import { LeaseService } from "../gen/conclave/v1/lease_pb.js";
 import type { Limits, Rpc } from "../rpc/rpc.js";
 import { Scope, settles } from "../util/abort.js";
 import { inBackground } from "../util/background.js";
+import { abandon } from "./abandon.js";
 import type { Block } from "./block.js";
 import { Deadline, type Stamp } from "./deadline.js";
 import { describeGrant, type Grant, Grants } from "./grants.js";
@@ -137,7 +138,7 @@ export class Lease {
 
   /**
    * Ends the session for the application, and revokes the lease when its last block has ended. It waits only briefly
-   * for them. A lost lease is left to expire, because a revocation would start no lock-delay. It never rejects.
+   * for them. A lost lease is abandoned instead, because a revocation would start no lock-delay. It never rejects.
    */
   close(reason: unknown = createError("SESSION_CLOSED", "the session is closed")): Promise<void> {
     for (const block of this.blocks) if (!block.entered) block.end();
@@ -164,10 +165,15 @@ export class Lease {
 
   async #dispose(): Promise<void> {
     if (this.blocks.size > 0) await settles(this.blocksEnded(), Infinity, { signal: this.validity });
-    if (!this.valid) return;
+    if (!this.valid) return this.#abandon();
     this.#invalidate(this.lifetime.reason);
     await this.#revoke();
     this.presence?.close(); // any earlier, the session could expire, which starts its lock-delays
+  }
+
+  /** Gives up the grants of a closed session that cannot be revoked, in the background and after its last block. */
+  #abandon(): void {
+    if (!this.displaced) void inBackground(() => this.blocksEnded().then(() => abandon(this.rpc, this.id)));
   }
 
   #disconnect(): ConclaveError | undefined {
@@ -181,6 +187,7 @@ export class Lease {
     } catch (error) {
       if (hasReason(error, "LEASE_NOT_FOUND", "NAMESPACE_NOT_FOUND")) return;
       this.rpc.log.warn(`session ${this.id} was not revoked, and is left to expire: ${messageOf(error)}`);
+      this.#abandon();
     }
   }
 

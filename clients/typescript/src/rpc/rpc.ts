@@ -282,6 +282,6 @@ export class Rpc {
 
 function effectOf(method: DescMethod): Effect {
   if (method.idempotency === MethodOptions_IdempotencyLevel.NO_SIDE_EFFECTS) return "none";
-  if (["RenewLease", "CancelRequest", "Login"].includes(method.name)) return "none"; // safe to repeat
+  if (["RenewLease", "CancelRequest", "AbandonLease", "Login"].includes(method.name)) return "none"; // safe to repeat
   return method.input.field.requestId ? "once" : "repeated";
 }

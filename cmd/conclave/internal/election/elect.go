@@ -24,8 +24,8 @@ command's. The command receives
 as well as the connection settings, so it can fence its writes with
 "conclave put --guard election:$CONCLAVE_ELECTION:$CONCLAVE_TERM".
 
-If the session expires or an administrator ends the term, the command is terminated
-before another candidate can lead, and the exit code is 4.
+If the session expires, --time-limit passes or an administrator ends the term, the command
+is terminated before another candidate can lead, and the exit code is 4.
 See "conclave lock --help" for signals and termination.
 
 Without a command, this prints the term and leads until interrupted.`
@@ -38,6 +38,7 @@ func newElectCommand(a *cli.App) *cobra.Command {
 	var (
 		session  runner.SessionFlags
 		wait     runner.WaitFlags
+		limit    runner.TimeLimitFlag
 		priority int
 	)
 	cmd := &cobra.Command{
@@ -49,19 +50,20 @@ func newElectCommand(a *cli.App) *cobra.Command {
 		ValidArgsFunction: a.Complete(elections.Names),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			own, command := cli.SplitCommand(cmd, args)
-			if err := cmp.Or(wait.Parse(cmd), wait.CheckMax(), cli.CheckPriority(priority)); err != nil {
+			if err := cmp.Or(wait.Parse(cmd), wait.CheckMax(), limit.Check(), cli.CheckPriority(priority)); err != nil {
 				return err
 			}
-			return elect(cmd.Context(), a, own[0], own[1], command, session, wait, priority)
+			return elect(cmd.Context(), a, own[0], own[1], command, session, wait, conclave.WithPriority(priority), limit.Option())
 		},
 	}
 	session.Define(cmd)
 	wait.Define(cmd)
+	limit.Define(cmd, "election")
 	cmd.Flags().IntVar(&priority, "priority", 0, "higher priorities are elected first; -1000 to 1000")
 	return cmd
 }
 
-func elect(ctx context.Context, a *cli.App, name, value string, command []string, flags runner.SessionFlags, wait runner.WaitFlags, priority int) error {
+func elect(ctx context.Context, a *cli.App, name, value string, command []string, flags runner.SessionFlags, wait runner.WaitFlags, options ...conclave.CampaignOption) error {
 	var grace runner.Grace
 	if command != nil {
 		grace = flags.ReserveGrace(flags.TTL(), flags.TTL())
@@ -72,7 +74,11 @@ func elect(ctx context.Context, a *cli.App, name, value string, command []string
 	}
 	defer runner.CloseSession(ctx, a, s)
 
-	options := []conclave.CampaignOption{conclave.WithPriority(priority)}
+	if !wait.IsSet() || wait.Timeout() > 0 {
+		if err := checkOutsideTerm(ctx, a, name); err != nil {
+			return err
+		}
+	}
 	if wait.IsSet() {
 		// A campaign always waits, so --wait 0 becomes the shortest possible wait.
 		options = append(options, conclave.WithWait(max(wait.Timeout(), time.Millisecond)))

@@ -30,7 +30,7 @@ func newElectionCommand(a *cli.App) *cobra.Command {
 	group := cli.NewGroup("election", "Inspect elections or force a handover", electionHelp,
 		elections.ListCommand(a, "List elections that have a leader or candidates"),
 		elections.ShowCommand(a, "show NAME", "Show the leader and the candidates", getElection),
-		newElectionObserveCommand(a), newElectionResignCommand(a))
+		newElectionObserveCommand(a), newElectionExtendCommand(a), newElectionResignCommand(a))
 	group.Example = electionExample
 	return group
 }
@@ -162,6 +162,9 @@ func printElection(w io.Writer, e *conclave.ElectionInfo) {
 	if l := e.Leader; l != nil {
 		fmt.Fprintf(w, "leader:   %s\nvalue:    %s\nterm:     %d\nsession:  %d\nsince:    %s\nexpires:  in %s unless renewed\n",
 			l.Card, output.Printable(string(l.Value)), l.Term, l.Lease, output.FormatTime(l.Card.Since), output.FormatDuration(l.ExpiresIn))
+		if l.TimeLimit > 0 {
+			fmt.Fprintf(w, "ends:     %s\n", output.FormatTimeLimit(l.TimeLimit, l.TimeLeft))
+		}
 	} else {
 		fmt.Fprintln(w, "leader:   nobody")
 	}
@@ -169,7 +172,9 @@ func printElection(w io.Writer, e *conclave.ElectionInfo) {
 	for _, c := range e.Candidates {
 		fmt.Fprintf(w, "  %d. %s, priority %d, value %s, session %d\n", c.Position, c.Card, c.Priority, output.Printable(string(c.Value)), c.Lease)
 	}
-	if e.HandOverReason != "" {
+	if e.HandOverTimedOut {
+		fmt.Fprintf(w, "handed over: by its time limit: %s\n", e.HandOverReason)
+	} else if e.HandOverReason != "" {
 		fmt.Fprintf(w, "handed over: by %s: %s\n", e.HandOverActor, e.HandOverReason)
 		if e.HandOverUser != "" {
 			fmt.Fprintf(w, "by user:  %s\n", e.HandOverUser)

@@ -28,6 +28,8 @@ type holdJSON struct {
 	Units     int64            `json:"units,omitempty"`
 	Slot      *int             `json:"slot,omitempty"`
 	Delayed   output.Duration  `json:"delayed_for,omitempty"`
+	TimeLimit output.Duration  `json:"time_limit,omitempty"`
+	TimeLeft  output.Duration  `json:"time_left,omitempty"`
 }
 
 type waiterJSON struct {
@@ -44,12 +46,13 @@ type wantJSON struct {
 }
 
 type breakJSON struct {
-	Token  conclave.Token `json:"token"`
-	Actor  string         `json:"actor,omitempty"`
-	User   string         `json:"user,omitempty"`
-	Reason string         `json:"reason"`
-	At     time.Time      `json:"at"`
-	Holder *output.Card   `json:"holder"`
+	Token    conclave.Token `json:"token"`
+	Actor    string         `json:"actor,omitempty"`
+	User     string         `json:"user,omitempty"`
+	Reason   string         `json:"reason"`
+	At       time.Time      `json:"at"`
+	Holder   *output.Card   `json:"holder"`
+	TimedOut bool           `json:"timed_out,omitempty"`
 }
 
 func mutexView(m *conclave.MutexInfo) mutexJSON {
@@ -69,7 +72,7 @@ func mutexView(m *conclave.MutexInfo) mutexJSON {
 		view.Waiters = append(view.Waiters, waiter)
 	}
 	if b := m.LastBreak; b != nil {
-		view.LastBreak = &breakJSON{b.Token, b.Actor, b.User, b.Reason, b.At, output.NewCard(&b.Holder)}
+		view.LastBreak = &breakJSON{b.Token, b.Actor, b.User, b.Reason, b.At, output.NewCard(&b.Holder), b.TimedOut}
 	}
 	return view
 }
@@ -77,7 +80,7 @@ func mutexView(m *conclave.MutexInfo) mutexJSON {
 func holdView(h conclave.HoldInfo) holdJSON {
 	view := holdJSON{
 		Token: h.Token, Lease: h.Lease, Count: h.Count, Holder: output.NewCard(&h.Card), ExpiresIn: output.Duration(h.ExpiresIn),
-		Units: h.Units, Delayed: output.Duration(h.DelayedFor),
+		Units: h.Units, Delayed: output.Duration(h.DelayedFor), TimeLimit: output.Duration(h.TimeLimit), TimeLeft: output.Duration(h.TimeLeft),
 	}
 	if h.Units > 0 {
 		view.Slot = &h.Slot

@@ -43,8 +43,8 @@ renewal, or later with a long TTL or --lock-delay. The command's process tree th
 receives SIGTERM, followed by SIGKILL, and has exited before another client can acquire
 the mutex. The grace period is a fifth of the TTL, at most 5 s; for a TTL of 3 s or more,
 a --lock-delay of the TTL plus 5 s extends it to the full 5 s. If an administrator breaks
-the lock, the grace period is up to 5 s, and the next holder waits for it. In all cases
-the exit code is 4.
+the lock, or --time-limit passes, the grace period is up to 5 s, and the next holder waits
+for it. In all cases the exit code is 4.
 
 If conclave is killed with SIGKILL, Linux also kills the command's processes, except those
 of another user: write "sudo conclave lock", not "lock NAME -- sudo". Other systems kill
@@ -64,13 +64,14 @@ const lockExample = `  conclave lock invoice/42 -- ./send-invoice 42
   DAY=$(date +%F) conclave lock nightly -- sh -c 'last=$(conclave get ran/nightly) || exit; case $last in *$DAY) ;; *) ./report && conclave put ran/nightly $DAY; esac'`
 
 // mutexCommands are the subcommands of "conclave mutex". They are also valid names of locks.
-var mutexCommands = []string{"list", "show", "break", "limit"}
+var mutexCommands = []string{"list", "show", "break", "limit", "extend"}
 
 // lockFlags are the flags of the lock command.
 type lockFlags struct {
 	session runner.SessionFlags
 	wait    runner.WaitFlags
 	delay   time.Duration
+	limit   runner.TimeLimitFlag
 	share   shareFlags
 }
 
@@ -85,7 +86,7 @@ func newLockCommand(a *cli.App) *cobra.Command {
 		ValidArgsFunction: a.Complete(mutexes.Names),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			names, command := cli.SplitCommand(cmd, args)
-			if err := cmp.Or(flags.wait.Parse(cmd), flags.wait.CheckMax(), cli.CheckNotNegative(cmd, "lock-delay"), flags.share.check(cmd)); err != nil {
+			if err := cmp.Or(flags.wait.Parse(cmd), flags.wait.CheckMax(), flags.limit.Check(), cli.CheckNotNegative(cmd, "lock-delay"), flags.share.check(cmd)); err != nil {
 				return err
 			}
 			if flags.delay > cli.MaxLockDelay {
@@ -100,6 +101,7 @@ func newLockCommand(a *cli.App) *cobra.Command {
 	flags.session.Define(cmd)
 	flags.wait.Define(cmd)
 	cmd.Flags().DurationVar(&flags.delay, "lock-delay", 0, "block other clients for this long if the lock is lost; at most 1m")
+	flags.limit.Define(cmd, "mutex")
 	flags.share.define(cmd)
 	return cmd
 }
@@ -140,7 +142,7 @@ func lock(ctx context.Context, a *cli.App, names, command []string, flags lockFl
 func acquire(ctx context.Context, a *cli.App, s *conclave.Session, names []string, flags lockFlags) (conclave.Holds, error) {
 	var mutexes []*conclave.Mutex
 	for _, name := range names {
-		var options []conclave.MutexOption
+		options := []conclave.MutexOption{flags.limit.Option()}
 		if flags.delay > 0 {
 			options = append(options, conclave.WithLockDelay(flags.delay))
 		}

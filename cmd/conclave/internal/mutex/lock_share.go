@@ -127,16 +127,24 @@ func isNested(a *cli.App) bool {
 // withOuterHolds returns a copy of ctx that declares the holds of enclosing lock commands, which
 // are released only after this one exits.
 func withOuterHolds(ctx context.Context, a *cli.App, s *conclave.Session) context.Context {
+	for _, hold := range outerHolds(a) {
+		ctx = s.Keeping(ctx, hold)
+	}
+	return ctx
+}
+
+// outerHolds returns the holds of enclosing lock commands, the outermost first.
+func outerHolds(a *cli.App) (holds []conclave.HoldRef) {
 	if !isNested(a) {
-		return ctx
+		return nil
 	}
 	for line := range strings.Lines(os.Getenv(holdsVariable)) {
 		kind, rest, _ := strings.Cut(strings.TrimSuffix(line, "\n"), ":")
 		name, last, ok := cli.CutLast(rest)
 		token, slot, err := cli.ParseHold(last)
 		if ok && kind == "mutex" && err == nil {
-			ctx = s.Keeping(ctx, conclave.HoldRef{Name: name, Token: token, Slot: slot})
+			holds = append(holds, conclave.HoldRef{Name: name, Token: token, Slot: slot})
 		}
 	}
-	return ctx
+	return holds
 }

@@ -32,7 +32,7 @@ func newMutexCommand(a *cli.App) *cobra.Command {
 	group := cli.NewGroup("mutex", "Inspect, break and limit mutexes", mutexHelp,
 		mutexes.ListCommand(a, "List mutexes that have holders, waiters, a lock-delay or a limit"),
 		mutexes.ShowCommand(a, "show NAME", "Show the holders and waiters of a mutex", (*conclave.Client).GetMutex),
-		newMutexBreakCommand(a), newMutexLimitCommand(a))
+		newMutexBreakCommand(a), newMutexExtendCommand(a), newMutexLimitCommand(a))
 	group.Example = mutexExample
 	return group
 }
@@ -173,6 +173,9 @@ func printMutex(w io.Writer, m *conclave.MutexInfo) {
 	case m.Hold != nil:
 		fmt.Fprintf(w, "holder:  %s\ntoken:   %d\nsession: %d\nsince:   %s\nexpires: in %s unless renewed\n",
 			m.Hold.Card, m.Hold.Token, m.Hold.Lease, output.FormatTime(m.Hold.Card.Since), output.FormatDuration(m.Hold.ExpiresIn))
+		if m.Hold.TimeLimit > 0 {
+			fmt.Fprintf(w, "ends:    %s\n", output.FormatTimeLimit(m.Hold.TimeLimit, m.Hold.TimeLeft))
+		}
 		if m.Hold.Count > 1 {
 			fmt.Fprintf(w, "count:   %d\n", m.Hold.Count)
 		}
@@ -189,7 +192,11 @@ func printMutex(w io.Writer, m *conclave.MutexInfo) {
 		fmt.Fprintf(w, "  %d. %s since %s%s\n", waiter.Position, waiter.Card, output.FormatTime(waiter.Card.Since), wanted(m.Name, waiter.Wants()))
 	}
 	if b := m.LastBreak; b != nil {
-		fmt.Fprintf(w, "broken:  token %d of %s, %s by %s: %s\n", b.Token, b.Holder, output.FormatTime(b.At), b.Actor, b.Reason)
+		actor := b.Actor
+		if b.TimedOut {
+			actor = "its time limit"
+		}
+		fmt.Fprintf(w, "broken:  token %d of %s, %s by %s: %s\n", b.Token, b.Holder, output.FormatTime(b.At), actor, b.Reason)
 		if b.User != "" {
 			fmt.Fprintf(w, "by user: %s\n", b.User)
 		}
@@ -209,6 +216,9 @@ func printSharers(w io.Writer, m *conclave.MutexInfo) {
 		}
 		fmt.Fprintf(w, "  slot %d%s: %s since %s, token %d, session %d, expires in %s unless renewed\n",
 			hold.Slot, many, hold.Card, output.FormatTime(hold.Card.Since), hold.Token, hold.Lease, output.FormatDuration(hold.ExpiresIn))
+		if hold.TimeLimit > 0 {
+			fmt.Fprintf(w, "    ends %s\n", output.FormatTimeLimit(hold.TimeLimit, hold.TimeLeft))
+		}
 	}
 }
 

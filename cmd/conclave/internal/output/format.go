@@ -135,3 +135,8 @@ func NewCard(c *conclave.Card) *Card {
 	}
 	return view
 }
+
+// FormatTimeLimit describes when a hold or a term ends.
+func FormatTimeLimit(limit, left time.Duration) string {
+	return "in " + FormatDuration(left) + " unless extended, by its time limit of " + FormatDuration(limit)
+}

@@ -26,7 +26,7 @@ var launchers = map[string][]string{
 func (o *operation) block(terminated context.Context) (fields, error) {
 	args, known := map[string][]string{
 		"lock":       {"lock", o.Name},
-		"locks":      {"lock", o.Name, o.Name + "-2"},
+		"locks":      {"lock", o.Name, o.Name + "-2", o.limit()},
 		"barrier":    {"barrier", "enter", o.Name, "--parties", "1", "--on-loss", "break"},
 		"term":       {"elect", o.Name, "value"},
 		"job":        {"queue", "take", o.Name, "--claim-for", millis(o.TTL).String()},

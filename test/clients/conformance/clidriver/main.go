@@ -35,6 +35,7 @@ type request struct {
 	Grace                          int64 `json:"grace_ms"`
 	Backoff                        int64 `json:"backoff_ms"`
 	MaxBackoff                     int64 `json:"max_backoff_ms"`
+	Limit                          int64 `json:"limit_ms"`
 	Delay                          int64 `json:"delay_ms"`
 }
 

@@ -70,8 +70,13 @@ func (o *operation) run(terminated context.Context) (fields, error) {
 		}
 		return nil, nil
 	case "lead":
-		o.repeat(o.lead, "elect", o.Name, o.Value)
+		o.repeat(o.lead, "elect", o.Name, o.Value, o.limit())
 		return nil, nil
+	case "campaign":
+		return nil, o.hold(nil, "elect", o.Name, "value", o.limit())
+	case "extend":
+		of := earlier(o.Of)
+		return nil, start(o.ctx, of.child.Env, nil, map[string]string{"lock": "mutex", "campaign": "election"}[of.Op], "extend").wait()
 	case "work":
 		var workers sync.WaitGroup
 		for range o.Concurrency {
@@ -160,7 +165,7 @@ func (o *operation) stream(event string, args ...string) error {
 }
 
 func (o *operation) lock() (fields, error) {
-	args := []string{"lock", o.Name, "--lock-delay", millis(o.Delay).String()}
+	args := []string{"lock", o.Name, "--lock-delay", millis(o.Delay).String(), o.limit()}
 	if o.Shared {
 		args = append(args, "--shared")
 	}
@@ -182,6 +187,8 @@ func (o *operation) lock() (fields, error) {
 	}
 	return fields{"token": o.child.number("TOKEN")}, nil
 }
+
+func (o *operation) limit() string { return "--time-limit=" + millis(o.Limit).String() }
 
 // hold starts a wrapper, and returns when its child runs.
 func (o *operation) hold(env []string, args ...string) error {

@@ -49,6 +49,8 @@ var reasons = [][2]string{
 	{"is still taken", "WAIT_TIMEOUT"},
 	{"and waits for", "DEADLOCK"},
 	{"stop the work that depends on", "GUARD_FAILED"},
+	{"reached its time limit", "TIME_LIMIT"},
+	{"does not know time limits", "NOT_UPGRADED"},
 	{"broken by", "BROKEN"},
 	{"it was dropped at", "RESULT_DROPPED"},
 	{"it has expired; read results", "RESULT_EXPIRED"},

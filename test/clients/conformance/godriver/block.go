@@ -23,7 +23,7 @@ func (o *operation) block() (_ fields, err error) {
 	case "lock":
 		err = client.Mutex(o.Name, ttl).Do(ctx, func(ctx context.Context, _ *conclave.Hold) error { return code(ctx) })
 	case "locks":
-		err = client.Locks(client.Mutex(o.Name, ttl), client.Mutex(o.Name+"-2")).Do(ctx, func(ctx context.Context, _ conclave.Holds) error { return code(ctx) })
+		err = client.Locks(client.Mutex(o.Name, ttl), client.Mutex(o.Name+"-2", conclave.WithTimeLimit(millis(o.Limit)))).Do(ctx, func(ctx context.Context, _ conclave.Holds) error { return code(ctx) })
 	case "barrier":
 		err = client.Barrier(o.Name).Do(ctx, 1, func(ctx context.Context, _ *conclave.Round) error { return code(ctx) }, conclave.BreakOnLoss, ttl)
 	case "term":

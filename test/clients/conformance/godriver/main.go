@@ -36,6 +36,7 @@ type request struct {
 	Grace                          int64 `json:"grace_ms"`
 	Backoff                        int64 `json:"backoff_ms"`
 	MaxBackoff                     int64 `json:"max_backoff_ms"`
+	Limit                          int64 `json:"limit_ms"`
 	Skip                           int64 `json:"skip_ms"`
 }
 
@@ -50,6 +51,7 @@ type operation struct {
 	hold    *conclave.Hold
 	view    *conclave.View[string]
 	release func() error
+	extend  func(context.Context) error
 	// handlers has each running job.
 	handlers sync.Map
 	// finish has the outcome for the code of a block.

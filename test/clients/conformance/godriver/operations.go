@@ -84,7 +84,11 @@ func (o *operation) run() (fields, error) {
 		earlier(o.Of).cancel()
 		return nil, nil
 	case "lead":
-		return nil, client.Election(o.Name).Run(o.ctx, o.Value, o.lead, o.ttl())
+		return nil, client.Election(o.Name).Run(o.ctx, o.Value, o.lead, o.ttl(), conclave.WithTimeLimit(millis(o.Limit)))
+	case "campaign":
+		return o.campaign()
+	case "extend":
+		return nil, earlier(o.Of).extend(o.ctx)
 	case "work":
 		return nil, o.work()
 	case "finish":
@@ -159,7 +163,7 @@ func (o *operation) lock() (_ fields, err error) {
 	case o.Session != 0:
 		o.session = earlier(o.Session).session
 	}
-	var opts []conclave.MutexOption
+	opts := []conclave.MutexOption{conclave.WithTimeLimit(millis(o.Limit))}
 	var in interface {
 		Mutex(string, ...conclave.MutexOption) *conclave.Mutex
 		Semaphore(string, int, ...conclave.MutexOption) *conclave.Mutex
@@ -185,6 +189,7 @@ func (o *operation) lock() (_ fields, err error) {
 		defer cancel()
 		return o.hold.Unlock(ctx)
 	}
+	o.extend = o.hold.Extend
 	o.reportLoss(o.hold.Context())
 	return fields{"token": o.hold.Token()}, nil
 }
@@ -205,6 +210,16 @@ func (o *operation) work() error {
 		opts = append(opts, o.ttl())
 	}
 	return client.Queue(o.Name).Work(o.ctx, o.handle, opts...)
+}
+
+func (o *operation) campaign() (fields, error) {
+	term, err := client.Election(o.Name).Campaign(o.ctx, "", o.ttl(), conclave.WithTimeLimit(millis(o.Limit)))
+	if err != nil {
+		return nil, err
+	}
+	o.extend, o.release = term.Extend, func() error { return term.Resign(o.ctx) }
+	o.reportLoss(term.Context())
+	return fields{"token": term.Number()}, nil
 }
 
 func (o *operation) lead(ctx context.Context, term *conclave.Term) error {

@@ -83,6 +83,8 @@ def loss_of(lost: api.Lost) -> Error:
         why += f": {reason}"
     if "kind" not in lost:
         return SessionLost(f"the session has ended: {why}")
+    if cause == "time limit":
+        return Key.of(lost).loss(why, "TIME_LIMIT")
     broken = cause in ("broken", "handed over", "canceled", "buried", "kicked")
     return Key.of(lost).loss(why, "BROKEN" if broken else "LOST")
 

@@ -45,6 +45,17 @@ def in_handler() -> bool:
     return any(each.grant.key.kind == "KIND_CLAIM" for each in open_blocks())
 
 
+def in_term(core: Core, name: str) -> bool:
+    """Reports whether the current thread or task runs in a client's current term of an election."""
+    return any(
+        each.grant.key[:2] == ("KIND_ELECTION", name)
+        and each._supervisor.core is core
+        and each.grant.alive()
+        and not each.is_gone()
+        for each in open_blocks()
+    )
+
+
 def leave(blocks: Sequence[object]) -> None:
     """Takes the current task out of blocks, whose other work may still be running."""
     _inside.set(tuple(each for each in open_blocks() if each not in blocks))

@@ -2,6 +2,7 @@
 
 import itertools
 import math
+import os
 import threading
 from collections.abc import Awaitable, Callable, Hashable
 from typing import Any
@@ -51,6 +52,7 @@ class Lease(Expiring):
         self._listeners = itertools.count()
         self._listening = False
         self._unreleased: dict[Grant, bool] = {}  # what it held when it was closed
+        self._owing_pid = os.getpid()  # the process that has yet to revoke it or give up its grants, or 0
         telemetry, ended = core.telemetry, self.ended
         ended.subscribe(lambda: telemetry.report_loss(ended.error, "conclave.session.lost"))
 
@@ -275,7 +277,7 @@ class Lease(Expiring):
     def discard(self) -> None:
         """Closes the session without waiting for the server."""
         self.end()
-        if self in self.core.leases:
+        if self in self.core.leases or self._may_give_up_grants():
             self.core.tasks.spawn(self._settle())
 
     def end(self, error: Error | None = None) -> None:
@@ -291,12 +293,25 @@ class Lease(Expiring):
             revoked = await self.give_up(api.REVOKE_LEASE, {"leaseId": self.id}, f"session {self.id}")
             if revoked and self._presence is not None:
                 self._presence.close()
+            if not revoked and self._may_give_up_grants():
+                self.core.tasks.spawn(self._give_up_grants())
+            self._owing_pid = 0
             self.core.leases.discard(self)
             return
         for grant in self._unreleased.copy():
             unused = grant not in in_use and self._unreleased.pop(grant, False)
             if unused and grant.release and not await self.give_up(*grant.release, grant.key):
                 return
+
+    def _may_give_up_grants(self) -> bool:
+        return self._owing_pid == os.getpid() and self.supervisor.will_expire and not self.core.closing.fired
+
+    async def _give_up_grants(self) -> None:
+        """Ends its locks, terms and partitions as its expiry would. It retries until the client is closed."""
+        try:
+            await call(self.core, api.ABANDON_LEASE, api.AbandonLeaseRequest(leaseId=self.id), math.inf)
+        except Error as error:
+            log.debug("the grants of session %d end when it expires: %s", self.id, error)
 
     def lingers(self) -> bool:
         """Reports whether the session is closed, but a block delays its revocation."""
@@ -318,7 +333,7 @@ class Lease(Expiring):
             outlives_close.reset(outer)
 
     async def give_up(self, method: Unary[Any, Any], request: dict[str, Any], what: object) -> bool:
-        """Makes a call for a closed session, even if the client is closed. A lost session just expires."""
+        """Makes a call for a closed session, even if the client is closed, but not for a lost one."""
         if self not in self.core.leases or isinstance(self.ended.error, SessionLost) or now() >= self.until:
             return False
         outer = outlives_close.set(True), renewing.set(True)

@@ -12,7 +12,7 @@ from .._runtime.clock import now
 from .._runtime.signal import Signal, raise_if_fired
 from .._runtime.steps import until
 from .._settings.lifetime import Lifetime
-from ..errors import Error, Unavailable
+from ..errors import Error, SessionLost, Unavailable
 from .lease import Lease
 
 _IDLE_SECONDS = 5.0
@@ -148,7 +148,7 @@ class Pool:
                 session.retire()
                 session.opened.fire()
                 sessions.pop(session, None)
-                if session.lease is not None and session.lease.alive():
+                if (own := session.lease) and (own.alive() or isinstance(own.ended.error, SessionLost)):
                     session.close_if_unused()
 
         self._core.tasks.spawn(keep())  # not the caller's task, whose end must not affect the others

@@ -22,6 +22,7 @@ from .._runtime.log import log
 from .._runtime.signal import Signal, interrupted_by, raise_if_fired
 from .._runtime.steps import interruptible
 from .._settings.lifetime import Lifetime
+from .._transport.connect import not_upgraded
 from ..errors import Closed, ClosedAfterBlock, Error, Lost, OutcomeUnknown, SessionLost
 from .lease import Lease
 from .pool import Pool, Use
@@ -33,7 +34,7 @@ R = TypeVar("R")
 
 _MIN_OPEN = 3.0
 """The minimum time for opening a session, which may include a TLS handshake and a login."""
-_NOT_HELD = ("STALE_TOKEN", "NOT_HELD", "NO_LEADER")
+NOT_HELD = ("STALE_TOKEN", "NOT_HELD", "NO_LEADER")
 
 
 class Ask(Wait[Req, Res]):
@@ -154,7 +155,10 @@ class Source:
 
     async def _ask(self, tenure: type[T], ask: Ask[Any, Any], timeout: float | None) -> T:
         fields, wait, deadline = wait_fields(timeout, self.caller.deadline())
-        _, (grant,) = await ask.run(ask.request(fields), wait, deadline)
+        request = ask.request(fields)
+        response, (grant,) = await ask.run(request, wait, deadline)
+        if "timeLimit" in request and "timeLimit" not in response:
+            raise not_upgraded("time limits")
         granted = tenure(self, ask, grant)
         if error := granted.lost.error:
             granted._running.stop()
@@ -269,7 +273,7 @@ class Tenure(Fenced, Block):
                 if isinstance(error, Closed) and self._overdue:
                     raise ClosedAfterBlock(str(error), error.reason) from None
                 raise
-            if isinstance(error, Lost) and (error.reason in _NOT_HELD or not supervisor.will_expire):
+            if isinstance(error, Lost) and (error.reason in NOT_HELD or not supervisor.will_expire):
                 raise
             if not supervisor.will_expire or not isinstance(error, Closed):
                 log.warning("the release of %s failed; it is retried or expires: %s", self._grant.key, error)

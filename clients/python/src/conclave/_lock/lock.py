@@ -13,6 +13,7 @@ from .._grant.grants import Key
 from .._grant.owned import Candidates
 from .._grant.results import finished
 from .._lease.lease import Lease
+from .._lease.limited import Limited, limit_field
 from .._lease.tenure import Ask, Source, Tenure
 from .._method import Req, Res, Unary
 from .._runtime.signal import Stop, signal_of
@@ -31,7 +32,7 @@ _enclosing: ContextVar[tuple["Hold", ...]] = ContextVar("conclave.holds", defaul
 """The holds whose blocks the current thread or task is in."""
 
 
-class Hold(Tenure):
+class Hold(Limited):
     """A lock that is held, or several."""
 
     @property
@@ -142,8 +143,10 @@ class Reusable(Generic[H]):
         block((holds[0] if len(holds) == 1 else Candidates(holds, last))._exit(raised))
 
 
-def lock_options(source: Source, lock_delay: Seconds, purpose: str) -> dict[str, Any]:
-    options: dict[str, Any] = {"separate": True} if source.separate else {}
+def lock_options(
+    source: Source, lock_delay: Seconds, time_limit: Seconds | None, purpose: str
+) -> dict[str, Any]:
+    options = limit_field(time_limit) | ({"separate": True} if source.separate else {})
     if lock_delay:
         options["lockDelay"] = to_duration(lock_delay, "lock_delay")
     if purpose:
@@ -175,6 +178,7 @@ class Lock(Reusable[Hold]):
         slots: int | None,
         timeout: Seconds | None,
         lock_delay: Seconds,
+        time_limit: Seconds | None,
         purpose: str,
         stop: Stop | None,
     ) -> None:
@@ -187,7 +191,7 @@ class Lock(Reusable[Hold]):
         self._ask = _Shared if shared or slots else _Exclusive
         self._timeout = None if timeout is None else check_seconds("timeout", timeout)
         self._stop = signal_of(stop)
-        self._options = lock_options(source, lock_delay, purpose)
+        self._options = lock_options(source, lock_delay, time_limit, purpose)
         super().__init__()
 
     @blocking

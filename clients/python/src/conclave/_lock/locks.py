@@ -88,6 +88,7 @@ class Locks(Reusable[Hold]):
         names: Sequence[str],
         timeout: Seconds | None,
         lock_delay: Seconds,
+        time_limit: Seconds | None,
         purpose: str,
         stop: Stop | None,
     ) -> None:
@@ -98,7 +99,7 @@ class Locks(Reusable[Hold]):
         self._source = source
         self._timeout = None if timeout is None else check_seconds("timeout", timeout)
         self._stop = signal_of(stop)
-        self._options = lock_options(source, lock_delay, purpose)
+        self._options = lock_options(source, lock_delay, time_limit, purpose)
 
     @blocking
     async def acquire(self) -> Hold:

@@ -47,6 +47,8 @@ _ENDS = {
     )
 }
 """The calls that give up a grant. No burst of other calls may delay them."""
+_IDEMPOTENT = (api.CANCEL_REQUEST.name, api.ABANDON_LEASE.name)
+"""The writes without a request ID whose repeat changes nothing."""
 _RESEND_WAIT = 240.0
 """A wait is resent this often, so that the server keeps its request ID."""
 
@@ -68,7 +70,7 @@ class Call(Generic[Req, Res]):
         self._wait = wait
         self._message = dict(cast(Mapping[str, Any], request))
         self._body = b""
-        self._harmless = method.read_only or method is api.CANCEL_REQUEST  # a repeat changes nothing
+        self._harmless = method.read_only or method.name in _IDEMPOTENT
         self._repeatable = self._harmless or method.request_id
         self._ids: RequestIDs | None = None
         if method.request_id and "requestId" not in self._message:

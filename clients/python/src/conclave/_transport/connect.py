@@ -359,7 +359,9 @@ def _rejection(endpoint: Endpoint, status: int, failure: dict[str, Any] | None, 
         if isinstance(detail, dict) and detail.get("type") == "conclave.v1.ErrorInfo":
             info = detail.get("debug", {})
             if reason := str(info.get("reason", "")).removeprefix("ERROR_REASON_"):
-                if field := re.search(r'^the body is not .* unknown field "(separate|continuing)"', message):
+                if field := re.search(
+                    r'^the body is not .* unknown field "(separate|continuing|timeLimit)"', message
+                ):
                     return not_upgraded(f"the field {field[1]}")
                 at_limit = reason == "OVERLOADED" and code == "unavailable"
                 error_type = ConnectionLimit if at_limit else _class_for(reason)

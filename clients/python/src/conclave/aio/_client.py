@@ -164,6 +164,7 @@ class Client(Bridge[_client.Client]):
         ttl: Seconds = DEFAULT_TTL,
         release_on_disconnect: Seconds | None = None,
         lock_delay: Seconds = 0,
+        time_limit: Seconds | None = None,
         purpose: str = "",
     ) -> Lock:
         """Returns a mutex, a read lock (`shared`), or a semaphore with a number of `slots`."""
@@ -175,6 +176,7 @@ class Client(Bridge[_client.Client]):
             ttl=ttl,
             release_on_disconnect=release_on_disconnect,
             lock_delay=lock_delay,
+            time_limit=time_limit,
             purpose=purpose,
         )
         return Lock(self._core, lock)
@@ -186,6 +188,7 @@ class Client(Bridge[_client.Client]):
         ttl: Seconds = DEFAULT_TTL,
         release_on_disconnect: Seconds | None = None,
         lock_delay: Seconds = 0,
+        time_limit: Seconds | None = None,
         purpose: str = "",
     ) -> Locks:
         """Returns up to 16 mutexes that are acquired and released together."""
@@ -195,6 +198,7 @@ class Client(Bridge[_client.Client]):
             ttl=ttl,
             release_on_disconnect=release_on_disconnect,
             lock_delay=lock_delay,
+            time_limit=time_limit,
             purpose=purpose,
         )
         return Locks(self._core, locks)
@@ -236,11 +240,22 @@ class Client(Bridge[_client.Client]):
         return Partitions(self._core, group)
 
     def election(
-        self, name: str, *, ttl: Seconds = DEFAULT_TTL, release_on_disconnect: Seconds | None = None
+        self,
+        name: str,
+        *,
+        ttl: Seconds = DEFAULT_TTL,
+        release_on_disconnect: Seconds | None = None,
+        time_limit: Seconds | None = None,
     ) -> Election:
-        """Returns an election. If its leader dies, the next one takes over after `ttl`."""
+        """Returns an election. If its leader dies, the next one takes over after `ttl`.
+
+        A term is lost after `time_limit` without a call of its `extend`.
+        """
         return Election(
-            self._core, self._sync.election(name, ttl=ttl, release_on_disconnect=release_on_disconnect)
+            self._core,
+            self._sync.election(
+                name, ttl=ttl, release_on_disconnect=release_on_disconnect, time_limit=time_limit
+            ),
         )
 
     def queue(self, name: str) -> Queue:

@@ -34,6 +34,8 @@ class Hold(Fenced[_lock.Hold], Block):
 
     _sync: _lock.Hold
 
+    extend = bridged(_lock.Hold.extend)
+
     @property
     def name(self) -> str:
         return self._sync.name
@@ -128,6 +130,7 @@ class Term(Fenced[_election.Term], Block):
 
     _sync: _election.Term
 
+    extend = bridged(_election.Term.extend)
     proclaim = bridged(_election.Term.proclaim)
 
     @property
@@ -214,11 +217,18 @@ class Session(Owned[_session.Session], Block):
         slots: int | None = None,
         timeout: Seconds | None = None,
         lock_delay: Seconds = 0,
+        time_limit: Seconds | None = None,
         purpose: str = "",
     ) -> Lock:
         """Like `Client.lock`, but the lock belongs to this session."""
         lock = self._sync.lock(
-            name, shared=shared, slots=slots, timeout=timeout, lock_delay=lock_delay, purpose=purpose
+            name,
+            shared=shared,
+            slots=slots,
+            timeout=timeout,
+            lock_delay=lock_delay,
+            time_limit=time_limit,
+            purpose=purpose,
         )
         return Lock(self._core, lock)
 

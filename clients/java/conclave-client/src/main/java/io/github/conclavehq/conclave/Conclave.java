@@ -245,7 +245,7 @@ public final class Conclave implements AutoCloseable {
 
     /** Returns an election. */
     public Election election(String name) {
-        return new Election(leases, caller, name, "", 0, 0);
+        return new Election(leases, caller, name, "", 0, 0, null);
     }
 
     /** Returns a queue. */

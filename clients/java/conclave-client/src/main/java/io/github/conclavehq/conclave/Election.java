@@ -1,6 +1,7 @@
 package io.github.conclavehq.conclave;
 
 import io.github.conclavehq.conclave.internal.call.Caller;
+import io.github.conclavehq.conclave.internal.error.Errors;
 import io.github.conclavehq.conclave.internal.error.Signal;
 import io.github.conclavehq.conclave.internal.session.Acquisition;
 import io.github.conclavehq.conclave.internal.session.GrantKey;
@@ -15,6 +16,7 @@ import java.util.List;
 import java.util.Objects;
 import java.util.Optional;
 import java.util.concurrent.atomic.AtomicReference;
+import org.jspecify.annotations.Nullable;
 
 /** Elects one leader among the candidates. It is immutable, and its options return a changed copy. */
 public final class Election {
@@ -27,29 +29,43 @@ public final class Election {
     private final String value;
     private final int priority;
     private final long ttlMs;
+    private final @Nullable Duration timeLimit;
 
-    Election(Leases leases, Caller caller, String name, String value, int priority, long ttlMs) {
+    Election(
+            Leases leases,
+            Caller caller,
+            String name,
+            String value,
+            int priority,
+            long ttlMs,
+            @Nullable Duration timeLimit) {
         this.leases = leases;
         this.caller = caller;
         this.name = Args.name("the name of an election", name);
         this.value = Objects.requireNonNull(value);
         this.priority = priority;
         this.ttlMs = ttlMs;
+        this.timeLimit = timeLimit;
     }
 
     /** Sets what observers see, such as an address. */
     public Election value(String text) {
-        return new Election(leases, caller, name, text, priority, ttlMs);
+        return new Election(leases, caller, name, text, priority, ttlMs, timeLimit);
     }
 
     /** Sets the priority, from -1000 to 1000. The candidate with the highest one leads next. */
     public Election priority(int rank) {
-        return new Election(leases, caller, name, value, rank, ttlMs);
+        return new Election(leases, caller, name, value, rank, ttlMs, timeLimit);
     }
 
     /** Sets how long a term outlasts a leader that has crashed. Default: the client's TTL. */
     public Election ttl(Duration ttl) {
-        return new Election(leases, caller, name, value, priority, Lease.Settings.ttl(ttl));
+        return new Election(leases, caller, name, value, priority, Lease.Settings.ttl(ttl), timeLimit);
+    }
+
+    /** Ends a term with {@link Reason#TIME_LIMIT} after this long without a call of {@link Term#extend}. Default: no limit. */
+    public Election timeLimit(Duration limit) {
+        return new Election(leases, caller, name, value, priority, ttlMs, Tenure.checkedLimit(limit));
     }
 
     /**
@@ -90,9 +106,20 @@ public final class Election {
     }
 
     Term campaign(double timeoutMs, Signal end) {
-        try (Wait wait = new Wait(leases, List.of("the leadership of \"" + name + "\""), timeoutMs, end)) {
-            return new Term(wait.acquire(null, ttlMs, false, lease -> plan(lease, wait)));
+        if (timeoutMs > 0 && Block.grants().stream().anyMatch(this::isCurrentTerm)) {
+            throw Errors.of(
+                    Reason.DEADLOCK, "deadlock: the caller leads " + this + ", and waits for its own term to end");
         }
+        try (Wait wait = new Wait(leases, List.of("the leadership of \"" + name + "\""), timeoutMs, end)) {
+            return new Term(wait.acquire(null, ttlMs, false, lease -> plan(lease, wait)), timeLimit);
+        }
+    }
+
+    private boolean isCurrentTerm(Grant grant) {
+        return grant instanceof Term
+                && grant.name().equals(name)
+                && grant.state.lease.rpc == leases.rpc
+                && grant.isHeld();
     }
 
     private Acquisition.Plan<?> plan(Lease lease, Wait wait) {
@@ -104,10 +131,12 @@ public final class Election {
                         .card(lease.card)
                         .value(Values.of(value))
                         .priority(priority)
+                        .timeLimit(timeLimit)
                         .waitField(wait.duration())
                         .waitForever(wait.forever()),
                 wait.blocks(),
-                won -> List.of(new GrantKey(Wire.LostKind.ELECTION, name, won.term, 0, 0)),
+                won -> Tenure.withLimit(
+                        timeLimit, won.timeLimit, List.of(new GrantKey(Wire.LostKind.ELECTION, name, won.term, 0, 0))),
                 won -> won.lost,
                 key -> new Wire.ResignRequest().name(name).term(key.token()));
     }

@@ -11,8 +11,15 @@ final class ExceptionAccessImpl extends ExceptionAccess {
         return switch (reason) {
             case UNAVAILABLE, NO_QUORUM, SHUTTING_DOWN, OVERLOADED -> new UnavailableException(reason, message, cause);
             case OUTCOME_UNKNOWN, STALE_REQUEST -> new OutcomeUnknownException(reason, message, cause);
-            case LOST, BROKEN, SESSION_LOST, SESSION_EXPIRED, GUARD_FAILED, STALE_TOKEN, STALE_RECEIPT, NOT_HELD ->
-                new LostException(reason, message, cause);
+            case LOST,
+                    BROKEN,
+                    TIME_LIMIT,
+                    SESSION_LOST,
+                    SESSION_EXPIRED,
+                    GUARD_FAILED,
+                    STALE_TOKEN,
+                    STALE_RECEIPT,
+                    NOT_HELD -> new LostException(reason, message, cause);
             case HELD, LOCK_DELAY, WAIT_TIMEOUT, DEADLOCK, RATE_LIMITED -> new BusyException(reason, message, cause);
             case UNAUTHENTICATED, PERMISSION_DENIED, NOT_OWNER -> new AuthException(reason, message, cause);
             default -> new ConclaveException(reason, message, cause);

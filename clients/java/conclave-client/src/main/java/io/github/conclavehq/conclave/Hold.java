@@ -1,5 +1,6 @@
 package io.github.conclavehq.conclave;
 
+import java.time.Duration;
 import kotlin.internal.LowPriorityInOverloadResolution;
 import org.jspecify.annotations.Nullable;
 
@@ -8,8 +9,8 @@ import org.jspecify.annotations.Nullable;
 public final class Hold extends Tenure {
     private final boolean exclusive;
 
-    Hold(Wait.Won won, boolean exclusive, String kind) {
-        super(won, kind);
+    Hold(Wait.Won won, boolean exclusive, String kind, @Nullable Duration timeLimit) {
+        super(won, kind, timeLimit);
         this.exclusive = exclusive;
     }
 

@@ -35,6 +35,7 @@ public final class Mutex {
     private long ttlMs;
     private double timeoutMs = Time.FOREVER;
     private @Nullable Duration lockDelay;
+    private @Nullable Duration timeLimit;
     private @Nullable Session session;
 
     Mutex(LocalLocks locks, Caller caller, List<String> names) {
@@ -50,6 +51,7 @@ public final class Mutex {
         copy.ttlMs = ttlMs;
         copy.timeoutMs = timeoutMs;
         copy.lockDelay = lockDelay;
+        copy.timeLimit = timeLimit;
         copy.session = session;
         change.accept(copy);
         return copy;
@@ -77,6 +79,14 @@ public final class Mutex {
     /** Keeps others from the lock for a time, of at most a minute, after a hold has ended without a release. */
     public Mutex lockDelay(Duration delay) {
         return with(copy -> copy.lockDelay = Duration.ofMillis(Args.millis("the lock-delay", delay, 0, 60_000)));
+    }
+
+    /**
+     * Ends a hold with {@link Reason#TIME_LIMIT} after this long without a call of {@link Hold#extend}. A thread that
+     * takes the lock again cannot set another limit. Default: no limit.
+     */
+    public Mutex timeLimit(Duration limit) {
+        return with(copy -> copy.timeLimit = Tenure.checkedLimit(limit));
     }
 
     /** Takes the lock in a session, whose TTL then applies. */
@@ -202,6 +212,10 @@ public final class Mutex {
                         + " on this thread; take it in the tasks of another executor");
             }
             owned.hold.state.checkHeld();
+            if (timeLimit != null && !timeLimit.equals(owned.hold.timeLimit)) {
+                throw Errors.of(
+                        Reason.INVALID_ARGUMENT, this + ": a re-entry cannot change the time limit of its hold");
+            }
             Block.checkGrants();
             owned.count++;
             return owned;
@@ -235,7 +249,7 @@ public final class Mutex {
     private Hold acquire(double waitMs) {
         Observed observed = Observed.start(locks.leases.rpc, ClientObserver.Type.LOCK_WAIT, names.get(0), kind());
         try {
-            Hold hold = new Hold(request(waitMs), !shared, kind());
+            Hold hold = new Hold(request(waitMs), !shared, kind(), timeLimit);
             if (names.size() > 1 && !hold.isHeld()) {
                 hold.leave();
                 hold.check();
@@ -281,11 +295,13 @@ public final class Mutex {
                         .leaseId(lease.id)
                         .card(lease.card)
                         .lockDelay(lockDelay)
+                        .timeLimit(timeLimit)
                         .waitField(wait.duration())
                         .waitForever(wait.forever())
                         .keeps(keeps),
                 wait.blocks(),
-                granted -> List.of(GrantKey.hold(name, granted.token, 0)),
+                granted ->
+                        Tenure.withLimit(timeLimit, granted.timeLimit, List.of(GrantKey.hold(name, granted.token, 0))),
                 granted -> granted.lost,
                 key -> new Wire.ReleaseMutexRequest().name(name).token(key.token()));
     }
@@ -302,14 +318,18 @@ public final class Mutex {
                         .leaseId(lease.id)
                         .card(lease.card)
                         .lockDelay(lockDelay)
+                        .timeLimit(timeLimit)
                         .waitField(wait.duration())
                         .waitForever(wait.forever())
                         .keeps(keeps),
                 wait.blocks(),
-                won -> IntStream.range(0, names.size())
-                        .mapToObj(
-                                i -> GrantKey.hold(names.get(i), won.token, won.slots.isEmpty() ? 0 : won.slots.get(i)))
-                        .toList(),
+                won -> Tenure.withLimit(
+                        timeLimit,
+                        won.timeLimit,
+                        IntStream.range(0, names.size())
+                                .mapToObj(i -> GrantKey.hold(
+                                        names.get(i), won.token, won.slots.isEmpty() ? 0 : won.slots.get(i)))
+                                .toList()),
                 won -> won.lost,
                 key -> new Wire.ReleaseLocksRequest().holds(List.of(key.toHoldRef())));
     }

@@ -74,6 +74,7 @@ public enum Reason {
   /** The application has closed the client or the watch. */ CLOSED,
   /** A grant has ended without a release. */ LOST,
   /** An administrator has ended a grant. */ BROKEN,
+  /** A hold or a term was not extended within its time limit. */ TIME_LIMIT,
   /** The application has released the grant. */ RELEASED,
   /** The worker or the election loop is stopping. */ STOPPED,
   /** The group is rebalanced. The member keeps its partitions until its code has ended. */ PARTITIONS_CHANGED,

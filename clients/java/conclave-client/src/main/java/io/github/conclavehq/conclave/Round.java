@@ -16,7 +16,7 @@ public final class Round extends Grant implements AutoCloseable {
     Round(Barrier barrier, Wait.Won won) {
         super(won.state());
         this.barrier = barrier;
-        entry = new Hold(won, false, "barrier");
+        entry = new Hold(won, false, "barrier", null);
     }
 
     /**

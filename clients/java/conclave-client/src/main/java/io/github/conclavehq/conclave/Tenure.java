@@ -4,8 +4,10 @@ import io.github.conclavehq.conclave.internal.call.Call;
 import io.github.conclavehq.conclave.internal.error.Errors;
 import io.github.conclavehq.conclave.internal.session.GrantKey;
 import io.github.conclavehq.conclave.internal.session.Seats;
+import io.github.conclavehq.conclave.internal.util.Args;
 import io.github.conclavehq.conclave.internal.util.Time;
 import io.github.conclavehq.conclave.internal.wire.Wire;
+import java.time.Duration;
 import java.util.List;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicReference;
@@ -20,13 +22,17 @@ public abstract sealed class Tenure extends Grant implements AutoCloseable permi
     /** Those of the thread that has acquired it, unless it is detached. */
     volatile @Nullable Attachments attachedTo;
 
+    /** The time limit with which it was granted. */
+    final @Nullable Duration timeLimit;
+
     private final Seats.Seat seat;
     private final AtomicBoolean finished = new AtomicBoolean();
     /** The reason of {@link #invalidate}. The server may still have such a grant. */
     private final AtomicReference<@Nullable ConclaveException> invalidated = new AtomicReference<>();
 
-    Tenure(Wait.Won won, String kind) {
+    Tenure(Wait.Won won, String kind, @Nullable Duration timeLimit) {
         super(won.state());
+        this.timeLimit = timeLimit;
         this.kind = kind;
         seat = won.seat();
         state.blocks.count(state.lease.rpc.config.exitOnLoss());
@@ -91,6 +97,42 @@ public abstract sealed class Tenure extends Grant implements AutoCloseable permi
     public final void invalidate(String why) {
         invalidated.compareAndSet(null, state.key.loss(why));
         state.missing(invalidated.get());
+    }
+
+    /**
+     * Restarts its time limit, if it has one.
+     *
+     * @throws LostException if it was lost
+     */
+    public final void extend() {
+        state.checkHeld();
+        List<Wire.Grant> grants =
+                state.withParts().stream().map(part -> part.key.toWire()).toList();
+        try {
+            state.lease.call(
+                    new Wire.ExtendTimeLimitRequest().grants(grants),
+                    state.lifetime,
+                    state.lease.rpc.config.timeoutMs());
+        } catch (ConclaveException e) {
+            if (Errors.isGone(e)) {
+                verify(); // it throws the cause of the loss
+            }
+            throw e;
+        }
+    }
+
+    static Duration checkedLimit(Duration limit) {
+        return Duration.ofMillis(Args.millis("the time limit", limit, 100, Args.YEAR_MS));
+    }
+
+    /** Returns the keys of a response, unless a node has dropped the time limit of the request. */
+    static List<GrantKey> withLimit(@Nullable Duration asked, @Nullable Duration granted, List<GrantKey> keys) {
+        if (asked != null && granted == null) {
+            throw Errors.of(
+                    Reason.NOT_UPGRADED,
+                    "a node does not know time limits; upgrade the cluster, and finalize the upgrade");
+        }
+        return keys;
     }
 
     /**
@@ -163,6 +205,7 @@ public abstract sealed class Tenure extends Grant implements AutoCloseable permi
         }
         state.blocks.dismiss();
         state.lease.unreleased.remove(state);
+        state.lease.abandonment.startIfDue();
         seat.leaving = true;
         if (state.held()) {
             state.end(Errors.RELEASED);

@@ -4,6 +4,7 @@ import io.github.conclavehq.conclave.internal.call.Call;
 import io.github.conclavehq.conclave.internal.error.Errors;
 import io.github.conclavehq.conclave.internal.wire.Values;
 import io.github.conclavehq.conclave.internal.wire.Wire;
+import java.time.Duration;
 import kotlin.internal.LowPriorityInOverloadResolution;
 import org.jspecify.annotations.Nullable;
 
@@ -14,17 +15,29 @@ public final class Term extends Tenure {
     /** The exception with which the code of its election loop has ended. */
     volatile @Nullable Throwable failure;
 
-    Term(Wait.Won won) {
-        super(won, "term");
+    Term(Wait.Won won, @Nullable Duration timeLimit) {
+        super(won, "term", timeLimit);
         observed = Observed.start(state.lease.rpc, ClientObserver.Type.TERM, name(), "")
                 .granted(token());
         state.lifetime.listen(reason -> {
             if (reason instanceof LostException) {
                 observed.endLater(ClientObserver.Outcome.LOST, reason);
+                leaveSessionLater();
             } else {
                 observed.endLater(failure == null ? ClientObserver.Outcome.OK : ClientObserver.Outcome.FAILED, failure);
             }
         });
+    }
+
+    /** The application may never close a lost term. After a TTL, the next leader no longer waits for that. */
+    private void leaveSessionLater() {
+        if (!needsRelease() && !state.lease.lifetime.aborted()) {
+            state.lease.rpc.threads.after((double) state.lease.settings.ttlMs(), () -> {
+                if (state.lease.alive()) {
+                    state.lease.unreleased.remove(state);
+                }
+            });
+        }
     }
 
     /**

@@ -31,6 +31,7 @@ import io.github.conclavehq.conclave.Reason;
 import io.github.conclavehq.conclave.RegistrationBuilder;
 import io.github.conclavehq.conclave.Session;
 import io.github.conclavehq.conclave.Span;
+import io.github.conclavehq.conclave.Tenure;
 import io.github.conclavehq.conclave.Term;
 import io.github.conclavehq.conclave.View;
 import io.github.conclavehq.conclave.Watch;
@@ -179,6 +180,13 @@ public final class Driver {
                 }
             }
             case "stall" -> stall(op);
+            case "extend" -> ((Tenure) earlier(op, "of").subject.join()).extend();
+            case "campaign" -> {
+                Term term = election(op).campaign();
+                op.subject.complete(term);
+                term.onSignal(op::emitLoss);
+                op.respond("token", term.token());
+            }
             case "skip" -> op.respond("held", hold(op, "of").remaining().compareTo(op.time("skip_ms")) > 0);
             case "commit" ->
                 timed.txn()
@@ -353,6 +361,7 @@ public final class Driver {
                 ? client.semaphore(op.text("name"), (int) op.number("slots"))
                 : client.mutex(op.text("name"));
         mutex = op.text("grant").equals("locks") ? client.locks(op.text("name"), op.text("name") + "-2") : mutex;
+        mutex = op.option(mutex, "limit_ms", Mutex::timeLimit);
         mutex = op.flag("shared") ? mutex.shared() : mutex;
         mutex = op.option(op.option(mutex, "ttl_ms", Mutex::ttl), "timeout_ms", Mutex::timeout);
         Operation outermost = op;
@@ -435,8 +444,8 @@ public final class Driver {
     }
 
     private Election election(Operation op) {
-        return op.option(client.election(op.text("name")), "ttl_ms", Election::ttl)
-                .value(op.text("value"));
+        Election election = op.option(client.election(op.text("name")), "limit_ms", Election::timeLimit);
+        return op.option(election, "ttl_ms", Election::ttl).value(op.text("value"));
     }
 
     private static void lead(Operation op, Term term) {

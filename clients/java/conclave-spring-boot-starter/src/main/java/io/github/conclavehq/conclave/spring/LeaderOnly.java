@@ -25,4 +25,10 @@ public @interface LeaderOnly {
 
     /** As for {@link Locked}. If one method of an election is fenced, all are. */
     boolean[] fenced() default {};
+
+    /**
+     * The term is lost if no method of the election ends for this long, such as {@code 5m}, so choose more than the time
+     * between the ends of two calls. {@link Term#extend} also restarts it. An election has one limit. Default: none.
+     */
+    String timeLimit() default "";
 }

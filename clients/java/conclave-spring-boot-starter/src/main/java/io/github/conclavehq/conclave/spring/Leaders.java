@@ -41,6 +41,7 @@ final class Leaders extends Loops implements MethodInterceptor, SmartInitializin
     private final class Election {
         final String name;
         volatile boolean fenced;
+        volatile @Nullable Duration timeLimit;
 
         private volatile boolean joined;
         private volatile @Nullable Candidacy candidacy;
@@ -87,7 +88,9 @@ final class Leaders extends Loops implements MethodInterceptor, SmartInitializin
             }
             // The term can begin before the field is set.
             CompletableFuture<Boolean> led = new CompletableFuture<>();
-            Candidacy started = blocks.client().election(name).start(term -> {
+            Duration limit = timeLimit;
+            var election = blocks.client().election(name);
+            Candidacy started = (limit == null ? election : election.timeLimit(limit)).start(term -> {
                 LOG.info("this process leads the election \"" + name + "\", in term " + term.token());
                 led.complete(true);
                 try {
@@ -138,6 +141,14 @@ final class Leaders extends Loops implements MethodInterceptor, SmartInitializin
             Election election = elections.computeIfAbsent(name, Election::new);
             new Periods(blocks.methods().beans()).check(found);
             election.fenced |= blocks.fencing().isWanted(found.annotation().fenced(), found.method());
+            Duration limit =
+                    Locks.timeLimit(context.getEnvironment(), found.annotation().timeLimit());
+            if (limit != null) {
+                found.require(
+                        election.timeLimit == null || limit.equals(election.timeLimit),
+                        "has another timeLimit than an earlier method of its election");
+                election.timeLimit = limit;
+            }
         }
     }
 
@@ -197,6 +208,19 @@ final class Leaders extends Loops implements MethodInterceptor, SmartInitializin
                 throw e;
             }
             return skipped; // the term has just ended
+        } finally {
+            if (election.timeLimit != null) {
+                extend(term);
+            }
+        }
+    }
+
+    /** A failure does not change the result of the call, which has ended. */
+    private static void extend(Term term) {
+        try {
+            term.extend();
+        } catch (ConclaveException e) {
+            LOG.debug("cannot extend " + term, e);
         }
     }
 }

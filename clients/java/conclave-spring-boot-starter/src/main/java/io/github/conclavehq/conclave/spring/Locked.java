@@ -27,4 +27,7 @@ public @interface Locked {
 
     /** How long to wait before a {@link BusyException}, such as {@code 5s}. {@code 0} does not wait. */
     String timeout() default "30s";
+
+    /** The hold is lost after this long without a call of {@link Hold#extend}, such as {@code 5m}. Default: no limit. */
+    String timeLimit() default "";
 }

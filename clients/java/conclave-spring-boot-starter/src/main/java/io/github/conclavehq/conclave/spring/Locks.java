@@ -1,6 +1,7 @@
 package io.github.conclavehq.conclave.spring;
 
 import io.github.conclavehq.conclave.Hold;
+import io.github.conclavehq.conclave.Mutex;
 import io.github.conclavehq.conclave.Tenure;
 import java.lang.reflect.Method;
 import java.time.Duration;
@@ -21,7 +22,12 @@ final class Locks implements MethodInterceptor, SmartInitializingSingleton {
     private final Blocks blocks;
     private final Map<MethodClassKey, Settings> known = new ConcurrentHashMap<>();
 
-    private record Settings(String template, LockName name, Duration timeout, boolean fenced) {}
+    private record Settings(
+            String template, LockName name, Duration timeout, @Nullable Duration timeLimit, boolean fenced) {
+        Mutex apply(Mutex mutex) {
+            return (timeLimit == null ? mutex : mutex.timeLimit(timeLimit)).timeout(timeout);
+        }
+    }
 
     Locks(Blocks blocks, Environment environment) {
         this.blocks = blocks;
@@ -37,7 +43,18 @@ final class Locks implements MethodInterceptor, SmartInitializingSingleton {
         boolean fenced = blocks.fencing().isWanted(locked.fenced(), method);
         String template = environment.resolveRequiredPlaceholders(locked.value());
         Duration timeout = DurationStyle.detectAndParse(environment.resolveRequiredPlaceholders(locked.timeout()));
-        return new Settings(template, new LockName(template, method), timeout, fenced);
+        return new Settings(
+                template, new LockName(template, method), timeout, timeLimit(environment, locked.timeLimit()), fenced);
+    }
+
+    /** Parses the time limit of an annotation. It returns null if there is none. */
+    static @Nullable Duration timeLimit(Environment environment, String text) {
+        String resolved = environment.resolveRequiredPlaceholders(text);
+        Duration limit = resolved.isEmpty() ? null : DurationStyle.detectAndParse(resolved);
+        if (limit != null && limit.toMillis() < 100) {
+            throw new IllegalArgumentException("a timeLimit must be at least 100ms, not " + resolved);
+        }
+        return limit;
     }
 
     @Override
@@ -56,7 +73,7 @@ final class Locks implements MethodInterceptor, SmartInitializingSingleton {
                         && !hold.isAttached()
                         && hold.names().contains(name));
         Observations.Call locked =
-                () -> blocks.client().mutex(name).timeout(settings.timeout).call(hold -> {
+                () -> settings.apply(blocks.client().mutex(name)).call(hold -> {
                     if (settings.fenced || !reentrant) {
                         blocks.fencing().set(hold, settings.fenced);
                     }

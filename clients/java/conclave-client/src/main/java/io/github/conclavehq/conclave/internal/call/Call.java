@@ -55,7 +55,9 @@ public final class Call<O> implements AutoCloseable {
         method = request.method();
         signal = rpc.closing;
         timeoutMs = rpc.config.timeoutMs();
-        harmless = method.readOnly() || request instanceof Wire.CancelRequestRequest;
+        harmless = method.readOnly()
+                || request instanceof Wire.CancelRequestRequest
+                || request instanceof Wire.AbandonLeaseRequest;
         ids = rpc.ids;
     }
 

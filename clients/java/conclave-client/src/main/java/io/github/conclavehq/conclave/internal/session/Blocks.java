@@ -118,6 +118,7 @@ public final class Blocks {
             grant.lease.running.add(this);
         } else {
             grant.lease.running.remove(this);
+            grant.lease.abandonment.startIfDue();
         }
         reschedule();
     }

@@ -29,9 +29,9 @@ public record GrantKey(Wire.LostKind kind, String name, long token, int slot, lo
         if (lost.cause.equals("changed")) {
             return Errors.of(Reason.PARTITIONS_CHANGED, of(lost) + " has changed");
         }
+        Reason reason = BY_ADMINISTRATOR.contains(lost.cause) ? Reason.BROKEN : Reason.LOST;
         return Errors.of(
-                BY_ADMINISTRATOR.contains(lost.cause) ? Reason.BROKEN : Reason.LOST,
-                of(lost) + " was lost (" + why + ")");
+                lost.cause.equals("time limit") ? Reason.TIME_LIMIT : reason, of(lost) + " was lost (" + why + ")");
     }
 
     public ConclaveException loss(String why) {
@@ -47,7 +47,7 @@ public record GrantKey(Wire.LostKind kind, String name, long token, int slot, lo
         return kind == Wire.LostKind.CLAIM;
     }
 
-    Wire.Grant toWire() {
+    public Wire.Grant toWire() {
         return new Wire.Grant().kind(kind).name(name).token(token).slot(slot).jobId(jobId);
     }
 

@@ -50,6 +50,7 @@ public final class Lease {
     final @Nullable Presence presence;
     public final Grants grants = new Grants(this);
     public final Seats seats = new Seats();
+    public final Abandonment abandonment = new Abandonment(this);
     /** The grants under which the application's code runs. */
     final Set<Blocks> running = ConcurrentHashMap.newKeySet();
     /** The holds and terms that the application has not released, even if they are lost. */
@@ -173,6 +174,10 @@ public final class Lease {
         return state.get().endedByServer();
     }
 
+    boolean isClosed() {
+        return state.get().closed();
+    }
+
     void check() {
         deadline.poll();
         lifetime.check();
@@ -257,12 +262,13 @@ public final class Lease {
             }
             rpc.log.warn(
                     this + ": " + (before.closed() ? "it is closed, but was not revoked: " : "") + loss.getMessage());
+            abandonment.startIfDue();
         }
     }
 
     /**
      * Ends the session for the application, and revokes the lease when its last block has ended. The result waits only
-     * briefly for them. A lost lease is left to expire, because a revocation would start no lock-delay.
+     * briefly for them. A lost lease is abandoned instead, because a revocation would start no lock-delay.
      */
     CompletableFuture<?> close(ConclaveException reason) {
         if (!state.getAndUpdate(State::afterClose).closed()) {
@@ -271,6 +277,7 @@ public final class Lease {
             lifetime.abort(reason);
             held.forEach(grant -> grant.blocks.idle().thenRun(() -> releaseEarly(grant)));
             rpc.threads.run(this::dispose);
+            abandonment.startIfDue();
         }
         return closed;
     }
@@ -320,6 +327,7 @@ public final class Lease {
         } catch (ConclaveException e) {
             if (!Errors.is(e, Reason.LEASE_NOT_FOUND, Reason.NAMESPACE_NOT_FOUND)) {
                 rpc.log.warn(this + " was not revoked, and is left to expire: " + e.getMessage());
+                abandonment.start();
             }
         }
     }

@@ -183,6 +183,7 @@ public final class Leases {
     private Reservation openShared(Lease.Settings settings, List<String> names, Signal signal, double timeoutMs) {
         Lease lease = open(settings, signal, timeoutMs);
         Seats.Seat seat = Objects.requireNonNull(lease.seats.tryTake(names));
+        lease.abandonment.shared = true;
         shared.add(lease);
         sweepLater();
         return new Reservation(lease, seat, false);

@@ -19,7 +19,7 @@ import org.jspecify.annotations.Nullable;
 /** The failure of one attempt, with what the retry rules need to know about it. */
 public final class Failure extends Exception {
     /** How a node of 0.7.0 rejects the requests of this client. */
-    private static final Pattern NEWER_FIELD = Pattern.compile("unknown field \"(separate|continuing)\"");
+    private static final Pattern NEWER_FIELD = Pattern.compile("unknown field \"(separate|continuing|timeLimit)\"");
 
     public final ConclaveException error;
     /** The request may have taken effect. */

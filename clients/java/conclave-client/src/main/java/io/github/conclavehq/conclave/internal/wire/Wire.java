@@ -9,6 +9,7 @@ import java.util.*;
 public final class Wire {
   static Method unary(String path) {
     return switch (path) {
+      case "LeaseService/AbandonLease" -> new Method("LeaseService/AbandonLease", true, false, false);
       case "QueueService/AckJob" -> new Method("QueueService/AckJob", true, true, false);
       case "MutexService/AcquireLocks" -> new Method("MutexService/AcquireLocks", true, true, false);
       case "MutexService/AcquireMutex" -> new Method("MutexService/AcquireMutex", true, true, false);
@@ -59,6 +60,7 @@ public final class Wire {
       case "TransferService/ExportKeys" -> new Method("TransferService/ExportKeys", true, false, true);
       case "TransferService/ExportLeases" -> new Method("TransferService/ExportLeases", true, false, true);
       case "QueueService/ExtendClaim" -> new Method("QueueService/ExtendClaim", true, true, false);
+      case "LeaseService/ExtendTimeLimit" -> new Method("LeaseService/ExtendTimeLimit", true, true, false);
       case "UpgradeService/FinalizeUpgrade" -> new Method("UpgradeService/FinalizeUpgrade", false, false, false);
       case "AuthService/GetAuth" -> new Method("AuthService/GetAuth", false, false, true);
       case "BarrierService/GetBarrier" -> new Method("BarrierService/GetBarrier", true, false, true);
@@ -165,6 +167,41 @@ public final class Wire {
       default -> null;
     };
   }
+  public static final class AbandonLeaseRequest extends Request<AbandonLeaseResponse> {
+    private static final Method METHOD = new Method("LeaseService/AbandonLease", true, false, false);
+    public Method method() { return METHOD; }
+    AbandonLeaseResponse response(JsonParser p) throws IOException { return AbandonLeaseResponse.read(p); }
+    public long leaseId = 0;
+    public AbandonLeaseRequest leaseId(long v) { leaseId = v; return this; }
+    void writeFields(JsonGenerator g) throws IOException {
+      if (!namespace.isEmpty()) { g.writeFieldName("namespace"); g.writeString(namespace); }
+      if (leaseId != 0) { g.writeFieldName("leaseId"); Json.writeLong(g, leaseId); }
+    }
+    public static AbandonLeaseRequest read(JsonParser p) throws IOException {
+      var m = new AbandonLeaseRequest();
+      for (Json.beginObject(p); Json.nextField(p); ) {
+        switch (p.currentName()) {
+          case "namespace" -> m.namespace = Json.readString(p);
+          case "leaseId" -> m.leaseId = Json.readLong(p);
+          default -> p.skipChildren();
+        }
+      }
+      return m;
+    }
+  }
+  public static final class AbandonLeaseResponse extends Message {
+    void writeFields(JsonGenerator g) throws IOException {
+    }
+    public static AbandonLeaseResponse read(JsonParser p) throws IOException {
+      var m = new AbandonLeaseResponse();
+      for (Json.beginObject(p); Json.nextField(p); ) {
+        switch (p.currentName()) {
+          default -> p.skipChildren();
+        }
+      }
+      return m;
+    }
+  }
   public static final class AckJobRequest extends Request<AckJobResponse> {
     private static final Method METHOD = new Method("QueueService/AckJob", true, true, false);
     public Method method() { return METHOD; }
@@ -240,6 +277,8 @@ public final class Wire {
     public AcquireLocksRequest keeps(List<HoldRef> v) { keeps = v; return this; }
     public boolean separate = false;
     public AcquireLocksRequest separate(boolean v) { separate = v; return this; }
+    public Duration timeLimit = null;
+    public AcquireLocksRequest timeLimit(Duration v) { timeLimit = v; return this; }
     void writeFields(JsonGenerator g) throws IOException {
       if (!namespace.isEmpty()) { g.writeFieldName("namespace"); g.writeString(namespace); }
       if (requestId != null) { g.writeFieldName("requestId"); requestId.write(g); }
@@ -252,6 +291,7 @@ public final class Wire {
       if (card != null) { g.writeFieldName("card"); card.write(g); }
       if (!keeps.isEmpty()) { g.writeFieldName("keeps"); g.writeStartArray(); for (var v : keeps) v.write(g); g.writeEndArray(); }
       if (separate != false) { g.writeFieldName("separate"); g.writeBoolean(separate); }
+      if (timeLimit != null) { g.writeFieldName("timeLimit"); Json.writeDuration(g, timeLimit); }
     }
     public static AcquireLocksRequest read(JsonParser p) throws IOException {
       var m = new AcquireLocksRequest();
@@ -268,6 +308,7 @@ public final class Wire {
           case "card" -> m.card = Card.read(p);
           case "keeps" -> { m.keeps = new ArrayList<>(); for (Json.beginArray(p); Json.nextItem(p); ) m.keeps.add(HoldRef.read(p)); }
           case "separate" -> m.separate = p.getBooleanValue();
+          case "timeLimit" -> m.timeLimit = Json.readDuration(p);
           default -> p.skipChildren();
         }
       }
@@ -283,11 +324,14 @@ public final class Wire {
     public AcquireLocksResponse ticket(long v) { ticket = v; return this; }
     public boolean lost = false;
     public AcquireLocksResponse lost(boolean v) { lost = v; return this; }
+    public Duration timeLimit = null;
+    public AcquireLocksResponse timeLimit(Duration v) { timeLimit = v; return this; }
     void writeFields(JsonGenerator g) throws IOException {
       if (token != 0) { g.writeFieldName("token"); Json.writeLong(g, token); }
       if (!slots.isEmpty()) { g.writeFieldName("slots"); g.writeStartArray(); for (var v : slots) g.writeNumber(v); g.writeEndArray(); }
       if (ticket != 0) { g.writeFieldName("ticket"); Json.writeLong(g, ticket); }
       if (lost != false) { g.writeFieldName("lost"); g.writeBoolean(lost); }
+      if (timeLimit != null) { g.writeFieldName("timeLimit"); Json.writeDuration(g, timeLimit); }
     }
     public static AcquireLocksResponse read(JsonParser p) throws IOException {
       var m = new AcquireLocksResponse();
@@ -297,6 +341,7 @@ public final class Wire {
           case "slots" -> { m.slots = new ArrayList<>(); for (Json.beginArray(p); Json.nextItem(p); ) m.slots.add((int) Json.readLong(p)); }
           case "ticket" -> m.ticket = Json.readLong(p);
           case "lost" -> m.lost = p.getBooleanValue();
+          case "timeLimit" -> m.timeLimit = Json.readDuration(p);
           default -> p.skipChildren();
         }
       }
@@ -325,6 +370,8 @@ public final class Wire {
     public AcquireMutexRequest keeps(List<HoldRef> v) { keeps = v; return this; }
     public boolean separate = false;
     public AcquireMutexRequest separate(boolean v) { separate = v; return this; }
+    public Duration timeLimit = null;
+    public AcquireMutexRequest timeLimit(Duration v) { timeLimit = v; return this; }
     void writeFields(JsonGenerator g) throws IOException {
       if (!namespace.isEmpty()) { g.writeFieldName("namespace"); g.writeString(namespace); }
       if (requestId != null) { g.writeFieldName("requestId"); requestId.write(g); }
@@ -337,6 +384,7 @@ public final class Wire {
       if (card != null) { g.writeFieldName("card"); card.write(g); }
       if (!keeps.isEmpty()) { g.writeFieldName("keeps"); g.writeStartArray(); for (var v : keeps) v.write(g); g.writeEndArray(); }
       if (separate != false) { g.writeFieldName("separate"); g.writeBoolean(separate); }
+      if (timeLimit != null) { g.writeFieldName("timeLimit"); Json.writeDuration(g, timeLimit); }
     }
     public static AcquireMutexRequest read(JsonParser p) throws IOException {
       var m = new AcquireMutexRequest();
@@ -353,6 +401,7 @@ public final class Wire {
           case "card" -> m.card = Card.read(p);
           case "keeps" -> { m.keeps = new ArrayList<>(); for (Json.beginArray(p); Json.nextItem(p); ) m.keeps.add(HoldRef.read(p)); }
           case "separate" -> m.separate = p.getBooleanValue();
+          case "timeLimit" -> m.timeLimit = Json.readDuration(p);
           default -> p.skipChildren();
         }
       }
@@ -368,11 +417,14 @@ public final class Wire {
     public AcquireMutexResponse ticket(long v) { ticket = v; return this; }
     public boolean lost = false;
     public AcquireMutexResponse lost(boolean v) { lost = v; return this; }
+    public Duration timeLimit = null;
+    public AcquireMutexResponse timeLimit(Duration v) { timeLimit = v; return this; }
     void writeFields(JsonGenerator g) throws IOException {
       if (token != 0) { g.writeFieldName("token"); Json.writeLong(g, token); }
       if (count != 0) { g.writeFieldName("count"); Json.writeLong(g, count); }
       if (ticket != 0) { g.writeFieldName("ticket"); Json.writeLong(g, ticket); }
       if (lost != false) { g.writeFieldName("lost"); g.writeBoolean(lost); }
+      if (timeLimit != null) { g.writeFieldName("timeLimit"); Json.writeDuration(g, timeLimit); }
     }
     public static AcquireMutexResponse read(JsonParser p) throws IOException {
       var m = new AcquireMutexResponse();
@@ -382,6 +434,7 @@ public final class Wire {
           case "count" -> m.count = Json.readLong(p);
           case "ticket" -> m.ticket = Json.readLong(p);
           case "lost" -> m.lost = p.getBooleanValue();
+          case "timeLimit" -> m.timeLimit = Json.readDuration(p);
           default -> p.skipChildren();
         }
       }
@@ -735,6 +788,8 @@ public final class Wire {
     public CampaignRequest card(Card v) { card = v; return this; }
     public boolean separate = false;
     public CampaignRequest separate(boolean v) { separate = v; return this; }
+    public Duration timeLimit = null;
+    public CampaignRequest timeLimit(Duration v) { timeLimit = v; return this; }
     void writeFields(JsonGenerator g) throws IOException {
       if (!namespace.isEmpty()) { g.writeFieldName("namespace"); g.writeString(namespace); }
       if (requestId != null) { g.writeFieldName("requestId"); requestId.write(g); }
@@ -746,6 +801,7 @@ public final class Wire {
       if (waitForever != false) { g.writeFieldName("waitForever"); g.writeBoolean(waitForever); }
       if (card != null) { g.writeFieldName("card"); card.write(g); }
       if (separate != false) { g.writeFieldName("separate"); g.writeBoolean(separate); }
+      if (timeLimit != null) { g.writeFieldName("timeLimit"); Json.writeDuration(g, timeLimit); }
     }
     public static CampaignRequest read(JsonParser p) throws IOException {
       var m = new CampaignRequest();
@@ -761,6 +817,7 @@ public final class Wire {
           case "waitForever" -> m.waitForever = p.getBooleanValue();
           case "card" -> m.card = Card.read(p);
           case "separate" -> m.separate = p.getBooleanValue();
+          case "timeLimit" -> m.timeLimit = Json.readDuration(p);
           default -> p.skipChildren();
         }
       }
@@ -774,10 +831,13 @@ public final class Wire {
     public CampaignResponse ticket(long v) { ticket = v; return this; }
     public boolean lost = false;
     public CampaignResponse lost(boolean v) { lost = v; return this; }
+    public Duration timeLimit = null;
+    public CampaignResponse timeLimit(Duration v) { timeLimit = v; return this; }
     void writeFields(JsonGenerator g) throws IOException {
       if (term != 0) { g.writeFieldName("term"); Json.writeLong(g, term); }
       if (ticket != 0) { g.writeFieldName("ticket"); Json.writeLong(g, ticket); }
       if (lost != false) { g.writeFieldName("lost"); g.writeBoolean(lost); }
+      if (timeLimit != null) { g.writeFieldName("timeLimit"); Json.writeDuration(g, timeLimit); }
     }
     public static CampaignResponse read(JsonParser p) throws IOException {
       var m = new CampaignResponse();
@@ -786,6 +846,7 @@ public final class Wire {
           case "term" -> m.term = Json.readLong(p);
           case "ticket" -> m.ticket = Json.readLong(p);
           case "lost" -> m.lost = p.getBooleanValue();
+          case "timeLimit" -> m.timeLimit = Json.readDuration(p);
           default -> p.skipChildren();
         }
       }
@@ -1576,6 +1637,8 @@ public final class Wire {
     public Election lastHandOverUser(String v) { lastHandOverUser = v; return this; }
     public Duration delayedFor = null;
     public Election delayedFor(Duration v) { delayedFor = v; return this; }
+    public boolean lastHandOverTimedOut = false;
+    public Election lastHandOverTimedOut(boolean v) { lastHandOverTimedOut = v; return this; }
     void writeFields(JsonGenerator g) throws IOException {
       if (!name.isEmpty()) { g.writeFieldName("name"); g.writeString(name); }
       if (leader != null) { g.writeFieldName("leader"); leader.write(g); }
@@ -1585,6 +1648,7 @@ public final class Wire {
       if (!lastHandOverActor.isEmpty()) { g.writeFieldName("lastHandOverActor"); g.writeString(lastHandOverActor); }
       if (!lastHandOverUser.isEmpty()) { g.writeFieldName("lastHandOverUser"); g.writeString(lastHandOverUser); }
       if (delayedFor != null) { g.writeFieldName("delayedFor"); Json.writeDuration(g, delayedFor); }
+      if (lastHandOverTimedOut != false) { g.writeFieldName("lastHandOverTimedOut"); g.writeBoolean(lastHandOverTimedOut); }
     }
     public static Election read(JsonParser p) throws IOException {
       var m = new Election();
@@ -1598,6 +1662,7 @@ public final class Wire {
           case "lastHandOverActor" -> m.lastHandOverActor = Json.readString(p);
           case "lastHandOverUser" -> m.lastHandOverUser = Json.readString(p);
           case "delayedFor" -> m.delayedFor = Json.readDuration(p);
+          case "lastHandOverTimedOut" -> m.lastHandOverTimedOut = p.getBooleanValue();
           default -> p.skipChildren();
         }
       }
@@ -1975,6 +2040,43 @@ public final class Wire {
     }
     public static ExtendClaimResponse read(JsonParser p) throws IOException {
       var m = new ExtendClaimResponse();
+      for (Json.beginObject(p); Json.nextField(p); ) {
+        switch (p.currentName()) {
+          default -> p.skipChildren();
+        }
+      }
+      return m;
+    }
+  }
+  public static final class ExtendTimeLimitRequest extends Request<ExtendTimeLimitResponse> {
+    private static final Method METHOD = new Method("LeaseService/ExtendTimeLimit", true, true, false);
+    public Method method() { return METHOD; }
+    ExtendTimeLimitResponse response(JsonParser p) throws IOException { return ExtendTimeLimitResponse.read(p); }
+    public List<Grant> grants = List.of();
+    public ExtendTimeLimitRequest grants(List<Grant> v) { grants = v; return this; }
+    void writeFields(JsonGenerator g) throws IOException {
+      if (!namespace.isEmpty()) { g.writeFieldName("namespace"); g.writeString(namespace); }
+      if (requestId != null) { g.writeFieldName("requestId"); requestId.write(g); }
+      if (!grants.isEmpty()) { g.writeFieldName("grants"); g.writeStartArray(); for (var v : grants) v.write(g); g.writeEndArray(); }
+    }
+    public static ExtendTimeLimitRequest read(JsonParser p) throws IOException {
+      var m = new ExtendTimeLimitRequest();
+      for (Json.beginObject(p); Json.nextField(p); ) {
+        switch (p.currentName()) {
+          case "namespace" -> m.namespace = Json.readString(p);
+          case "requestId" -> m.requestId = RequestId.read(p);
+          case "grants" -> { m.grants = new ArrayList<>(); for (Json.beginArray(p); Json.nextItem(p); ) m.grants.add(Grant.read(p)); }
+          default -> p.skipChildren();
+        }
+      }
+      return m;
+    }
+  }
+  public static final class ExtendTimeLimitResponse extends Message {
+    void writeFields(JsonGenerator g) throws IOException {
+    }
+    public static ExtendTimeLimitResponse read(JsonParser p) throws IOException {
+      var m = new ExtendTimeLimitResponse();
       for (Json.beginObject(p); Json.nextField(p); ) {
         switch (p.currentName()) {
           default -> p.skipChildren();
@@ -3317,6 +3419,8 @@ public final class Wire {
     public Leader priority(int v) { priority = v; return this; }
     public long revision = 0;
     public Leader revision(long v) { revision = v; return this; }
+    public TimeLimit timeLimit = null;
+    public Leader timeLimit(TimeLimit v) { timeLimit = v; return this; }
     void writeFields(JsonGenerator g) throws IOException {
       if (term != 0) { g.writeFieldName("term"); Json.writeLong(g, term); }
       if (leaseId != 0) { g.writeFieldName("leaseId"); Json.writeLong(g, leaseId); }
@@ -3325,6 +3429,7 @@ public final class Wire {
       if (expiresIn != null) { g.writeFieldName("expiresIn"); Json.writeDuration(g, expiresIn); }
       if (priority != 0) { g.writeFieldName("priority"); g.writeNumber(priority); }
       if (revision != 0) { g.writeFieldName("revision"); Json.writeLong(g, revision); }
+      if (timeLimit != null) { g.writeFieldName("timeLimit"); timeLimit.write(g); }
     }
     public static Leader read(JsonParser p) throws IOException {
       var m = new Leader();
@@ -3337,6 +3442,7 @@ public final class Wire {
           case "expiresIn" -> m.expiresIn = Json.readDuration(p);
           case "priority" -> m.priority = (int) Json.readLong(p);
           case "revision" -> m.revision = Json.readLong(p);
+          case "timeLimit" -> m.timeLimit = TimeLimit.read(p);
           default -> p.skipChildren();
         }
       }
@@ -3924,6 +4030,8 @@ public final class Wire {
     public MutexBreak holder(Card v) { holder = v; return this; }
     public String user = "";
     public MutexBreak user(String v) { user = v; return this; }
+    public boolean timedOut = false;
+    public MutexBreak timedOut(boolean v) { timedOut = v; return this; }
     void writeFields(JsonGenerator g) throws IOException {
       if (token != 0) { g.writeFieldName("token"); Json.writeLong(g, token); }
       if (!actor.isEmpty()) { g.writeFieldName("actor"); g.writeString(actor); }
@@ -3931,6 +4039,7 @@ public final class Wire {
       if (at != null) { g.writeFieldName("at"); Json.writeInstant(g, at); }
       if (holder != null) { g.writeFieldName("holder"); holder.write(g); }
       if (!user.isEmpty()) { g.writeFieldName("user"); g.writeString(user); }
+      if (timedOut != false) { g.writeFieldName("timedOut"); g.writeBoolean(timedOut); }
     }
     public static MutexBreak read(JsonParser p) throws IOException {
       var m = new MutexBreak();
@@ -3942,6 +4051,7 @@ public final class Wire {
           case "at" -> m.at = Json.readInstant(p);
           case "holder" -> m.holder = Card.read(p);
           case "user" -> m.user = Json.readString(p);
+          case "timedOut" -> m.timedOut = p.getBooleanValue();
           default -> p.skipChildren();
         }
       }
@@ -3992,6 +4102,8 @@ public final class Wire {
     public MutexHold delayedFor(Duration v) { delayedFor = v; return this; }
     public List<String> waitsFor = List.of();
     public MutexHold waitsFor(List<String> v) { waitsFor = v; return this; }
+    public TimeLimit timeLimit = null;
+    public MutexHold timeLimit(TimeLimit v) { timeLimit = v; return this; }
     void writeFields(JsonGenerator g) throws IOException {
       if (token != 0) { g.writeFieldName("token"); Json.writeLong(g, token); }
       if (leaseId != 0) { g.writeFieldName("leaseId"); Json.writeLong(g, leaseId); }
@@ -4002,6 +4114,7 @@ public final class Wire {
       if (slot != 0) { g.writeFieldName("slot"); g.writeNumber(slot); }
       if (delayedFor != null) { g.writeFieldName("delayedFor"); Json.writeDuration(g, delayedFor); }
       if (!waitsFor.isEmpty()) { g.writeFieldName("waitsFor"); g.writeStartArray(); for (var v : waitsFor) g.writeString(v); g.writeEndArray(); }
+      if (timeLimit != null) { g.writeFieldName("timeLimit"); timeLimit.write(g); }
     }
     public static MutexHold read(JsonParser p) throws IOException {
       var m = new MutexHold();
@@ -4016,6 +4129,7 @@ public final class Wire {
           case "slot" -> m.slot = (int) Json.readLong(p);
           case "delayedFor" -> m.delayedFor = Json.readDuration(p);
           case "waitsFor" -> { m.waitsFor = new ArrayList<>(); for (Json.beginArray(p); Json.nextItem(p); ) m.waitsFor.add(Json.readString(p)); }
+          case "timeLimit" -> m.timeLimit = TimeLimit.read(p);
           default -> p.skipChildren();
         }
       }
@@ -5876,6 +5990,27 @@ public final class Wire {
           case "wait" -> m.waitField = Json.readDuration(p);
           case "left" -> m.left = Json.readLong(p);
           case "reservation" -> m.reservation = Json.readString(p);
+          default -> p.skipChildren();
+        }
+      }
+      return m;
+    }
+  }
+  public static final class TimeLimit extends Message {
+    public Duration limit = null;
+    public TimeLimit limit(Duration v) { limit = v; return this; }
+    public Duration remaining = null;
+    public TimeLimit remaining(Duration v) { remaining = v; return this; }
+    void writeFields(JsonGenerator g) throws IOException {
+      if (limit != null) { g.writeFieldName("limit"); Json.writeDuration(g, limit); }
+      if (remaining != null) { g.writeFieldName("remaining"); Json.writeDuration(g, remaining); }
+    }
+    public static TimeLimit read(JsonParser p) throws IOException {
+      var m = new TimeLimit();
+      for (Json.beginObject(p); Json.nextField(p); ) {
+        switch (p.currentName()) {
+          case "limit" -> m.limit = Json.readDuration(p);
+          case "remaining" -> m.remaining = Json.readDuration(p);
           default -> p.skipChildren();
         }
       }
