@@ -153,7 +153,7 @@ func TestPollIgnoresKnownChanges(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f, _, _ := newFake()
 		where, _ := f.Namespace(t.Context(), "")
-		sub, _ := f.Subscribe(t.Context(), where.Shard, instanceFilter(where.ID, ""))
+		sub, _ := f.Subscribe(t.Context(), where.Shard, serviceKey{namespace: where.ID}.filter())
 		defer sub.Close()
 		known, began := f.publish(changed("a", false)), time.Now()
 		time.AfterFunc(time.Second, func() { f.publish(changed("a", true)) })

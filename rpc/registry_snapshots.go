@@ -3,8 +3,10 @@ package rpc
 import (
 	"context"
 	"sync"
+	"time"
 
 	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/durationpb"
 
 	"github.com/conclavehq/conclave/cluster/api"
 	"github.com/conclavehq/conclave/internal/net/budget"
@@ -17,11 +19,14 @@ import (
 // snapshotPage is how many instances one query of a snapshot reads.
 const snapshotPage = 10_000
 
-// serviceKey identifies a service, or all of a namespace.
+// serviceKey identifies a service, one of its instances, or all services of a namespace.
 type serviceKey struct {
-	namespace uint32
-	service   string
+	namespace   uint32
+	service, id string
 }
+
+// isBalanced reports whether it is one whole service, as a balancer watches it.
+func (k serviceKey) isBalanced() bool { return k.service != "" && k.id == "" }
 
 // snapshots lets the watchers that begin together share the list of a service's instances.
 type snapshots struct {
@@ -78,12 +83,12 @@ func (l *latestSnapshot) since(ctx context.Context, revision int64, read func() 
 }
 
 // tellInstances sends a snapshot and returns its revision.
-func (h registryHandler) tellInstances(ctx context.Context, where api.Namespace, service string, read api.ReadOptions, send func(proto.Message) error) (int64, error) {
-	latest, done := h.snapshots.use(serviceKey{where.ID, service})
+func (h registryHandler) tellInstances(ctx context.Context, where api.Namespace, of serviceKey, read api.ReadOptions, send func(proto.Message) error) (int64, error) {
+	latest, done := h.snapshots.use(of)
 	defer done()
 	account, uncharged := budget.AccountOf(ctx), budget.WithAccount(ctx, nil)
 	first := func(read api.ReadOptions) (*queryv1.Answer, error) {
-		return h.listInstances(uncharged, where, read, &queryv1.ListInstances{Service: service, Limit: 1})
+		return h.listInstances(uncharged, where, read, &queryv1.ListInstances{Service: of.service, Limit: 1})
 	}
 	now, err := first(read)
 	if err != nil {
@@ -92,7 +97,7 @@ func (h registryHandler) tellInstances(ctx context.Context, where api.Namespace,
 	var list snapshot
 	err = account.Load(ctx, func() (_ int, err error) {
 		list, err = latest.since(ctx, now.GetRevision(), func() (snapshot, error) {
-			return h.readInstances(uncharged, where, service, api.ReadOptions{Serializable: true, Turns: account.Turns()})
+			return h.readInstances(uncharged, where, of, api.ReadOptions{Serializable: true, Turns: account.Turns()})
 		})
 		return list.cost, err
 	}, func() { list = snapshot{} })
@@ -106,9 +111,13 @@ func (h registryHandler) tellInstances(ctx context.Context, where api.Namespace,
 }
 
 // readInstances reads a snapshot. One of many pages may include later changes, which are then sent again.
-func (h registryHandler) readInstances(ctx context.Context, where api.Namespace, service string, read api.ReadOptions) (snapshot, error) {
+func (h registryHandler) readInstances(ctx context.Context, where api.Namespace, of serviceKey, read api.ReadOptions) (snapshot, error) {
 	all := &conclavev1.WatchInstancesResponse{Snapshot: true}
-	for page := (&queryv1.ListInstances{Service: service, Limit: snapshotPage}); page != nil; {
+	page, now := &queryv1.ListInstances{Service: of.service, Id: of.id, Limit: snapshotPage}, time.Now()
+	for page != nil {
+		if of.isBalanced() {
+			page.ExpiredSinceMs = now.Add(-expiredUsableFor).UnixMilli()
+		}
 		answer, err := h.listInstances(ctx, where, read, page)
 		if err != nil {
 			return snapshot{}, err
@@ -120,12 +129,16 @@ func (h registryHandler) readInstances(ctx context.Context, where api.Namespace,
 		for _, i := range list.GetInstances() {
 			all.Changes = append(all.Changes, &conclavev1.InstanceChange{Instance: translate.Instance(i)})
 		}
+		all.Expired = translate.Each(list.GetExpired(), func(i *queryv1.ExpiredInstance) *conclavev1.ExpiredInstance {
+			left := expiredUsableFor - max(now.Sub(time.UnixMilli(i.GetExpiredMs())), 0)
+			return &conclavev1.ExpiredInstance{Id: i.GetId(), Address: i.GetAddress(), UsableFor: durationpb.New(left)}
+		})
 		if page = nil; list.GetMore() && len(list.GetInstances()) > 0 {
 			last := list.GetInstances()[len(list.GetInstances())-1]
-			page = &queryv1.ListInstances{Service: service, AfterService: last.GetService(), AfterId: last.GetId(), Limit: snapshotPage}
+			page = &queryv1.ListInstances{Service: of.service, AfterService: last.GetService(), AfterId: last.GetId(), Limit: snapshotPage}
 		}
 	}
-	return snapshot{wire.NewShared(func() proto.Message { return all }), all.Revision, budget.Response(all.SizeVT(), len(all.Changes))}, nil
+	return snapshot{wire.NewShared(func() proto.Message { return all }), all.Revision, budget.Response(all.SizeVT(), len(all.Changes)+len(all.Expired))}, nil
 }
 
 func (h registryHandler) listInstances(ctx context.Context, where api.Namespace, read api.ReadOptions, page *queryv1.ListInstances) (*queryv1.Answer, error) {

@@ -4,9 +4,12 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"time"
 
 	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/durationpb"
 
+	"github.com/conclavehq/conclave/internal/pause"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
 	"github.com/conclavehq/conclave/rpc/apierror"
@@ -14,12 +17,23 @@ import (
 	"github.com/conclavehq/conclave/statemachine/feed"
 )
 
-// instanceFilter selects a service, or all of them.
-func instanceFilter(namespace uint32, service string) feed.Filter {
-	if service == "" {
-		return feed.Services(namespace)
+// expiredUsableFor is how long a balancer may use an instance that has only expired. Addresses are reused.
+const expiredUsableFor = 5 * time.Minute
+
+// From manyWatchers of a service at a node, each pauses after a message for pausePerWatcher times their number, up
+// to maxPause. The changes of a deployment then share messages. maxPause is far below the time of a drain (G9).
+const (
+	manyWatchers    = 20
+	pausePerWatcher = time.Millisecond
+	maxPause        = 200 * time.Millisecond
+)
+
+// filter selects the changes of the instances.
+func (k serviceKey) filter() feed.Filter {
+	if k.service == "" {
+		return feed.Services(k.namespace)
 	}
-	return feed.Service(namespace, service)
+	return feed.Instance(k.namespace, k.service, k.id)
 }
 
 // pollInstances returns instances, after the next change if the request has a wait.
@@ -28,7 +42,7 @@ func (h registryHandler) pollInstances(ctx context.Context, req *conclavev1.List
 		namespace: req.GetNamespace(),
 		wait:      req.GetWait(),
 		after:     req.GetAfterRevision(),
-		filter:    func(namespace uint32) feed.Filter { return instanceFilter(namespace, req.GetService()) },
+		filter:    func(namespace uint32) feed.Filter { return serviceKey{namespace, req.GetService(), ""}.filter() },
 		query: func() *queryv1.Query {
 			return &queryv1.Query{Body: &queryv1.Query_ListInstances{ListInstances: &queryv1.ListInstances{
 				Service:      req.GetService(),
@@ -47,7 +61,7 @@ func (h registryHandler) pollInstances(ctx context.Context, req *conclavev1.List
 }
 
 // watchInstances sends all instances, then each change. Changes that happen while a message
-// is being sent are sent together.
+// is being sent, or in the pause after it, are sent together.
 func (h registryHandler) watchInstances(ctx context.Context, req *conclavev1.WatchInstancesRequest, send func(proto.Message) error) error {
 	where, err := h.cluster.Namespace(ctx, req.GetNamespace())
 	if err != nil {
@@ -55,7 +69,8 @@ func (h registryHandler) watchInstances(ctx context.Context, req *conclavev1.Wat
 	}
 	ctx, done := h.whileWatched(ctx, where.Shard)
 	defer done()
-	sub, err := h.cluster.Subscribe(ctx, where.Shard, instanceFilter(where.ID, req.GetService()))
+	of := serviceKey{where.ID, req.GetService(), req.GetId()}
+	sub, err := h.cluster.Subscribe(ctx, where.Shard, of.filter())
 	if err != nil {
 		return apierror.Unanswered(ctx, err)
 	}
@@ -64,11 +79,11 @@ func (h registryHandler) watchInstances(ctx context.Context, req *conclavev1.Wat
 
 	read := linearizable
 	for {
-		told, err := h.tellInstances(ctx, where, req.GetService(), read, send)
+		told, err := h.tellInstances(ctx, where, of, read, send)
 		if err != nil {
 			return apierror.Unanswered(ctx, err)
 		}
-		err = h.tellChanges(ctx, serviceKey{where.ID, req.GetService()}, sub, told, send)
+		err = h.tellChanges(ctx, of, sub, told, send)
 		if !errors.Is(err, feed.ErrLagging) && !errors.Is(err, feed.ErrReset) {
 			return apierror.Unanswered(ctx, err)
 		}
@@ -98,34 +113,42 @@ func (h registryHandler) tellChanges(ctx context.Context, of serviceKey, sub *fe
 		last := events[len(events)-1].GetRevision()
 		told = last
 		err = send(h.encodings.Find(changesKey{of, events[0].GetRevision(), last, len(events)}, func() proto.Message {
-			return &conclavev1.WatchInstancesResponse{Revision: last, Changes: coalesce(events)}
+			return coalesce(of, events)
 		}))
 		if err != nil {
 			return err
 		}
+		if watchers := sub.Subscribers(); watchers >= manyWatchers {
+			pause.For(ctx, min(time.Duration(watchers)*pausePerWatcher, maxPause))
+		}
 	}
 }
 
-// coalesce returns the last change of each instance, in order.
-func coalesce(events []*queryv1.Event) []*conclavev1.InstanceChange {
+// coalesce returns a message with the last change of each instance, in order.
+func coalesce(of serviceKey, events []*queryv1.Event) *conclavev1.WatchInstancesResponse {
 	type name struct{ service, id string }
 	last := make(map[name]int, len(events))
 	for i, event := range events {
 		changed := event.GetInstance().GetInstance()
 		last[name{changed.GetService(), changed.GetId()}] = i
 	}
-	var changes []*conclavev1.InstanceChange
+	res := &conclavev1.WatchInstancesResponse{Revision: events[len(events)-1].GetRevision()}
 	for i, event := range events {
 		change := event.GetInstance()
 		id := name{change.GetInstance().GetService(), change.GetInstance().GetId()}
 		if last[id] != i {
 			continue
 		}
-		changes = append(changes, &conclavev1.InstanceChange{
+		res.Changes = append(res.Changes, &conclavev1.InstanceChange{
 			Instance: translate.Instance(change.GetInstance()),
 			Removed:  change.GetRemoved(),
 			Cause:    change.GetCause(),
 		})
+		if change.GetExpiredMs() != 0 && of.isBalanced() {
+			res.Expired = append(res.Expired, &conclavev1.ExpiredInstance{
+				Id: id.id, Address: change.GetInstance().GetAddress(), UsableFor: durationpb.New(expiredUsableFor),
+			})
+		}
 	}
-	return changes
+	return res
 }

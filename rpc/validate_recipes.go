@@ -140,6 +140,7 @@ func (c *check) updateInstance(req *conclavev1.UpdateInstanceRequest) {
 	known(c, "status", req.GetStatus(), conclavev1.InstanceStatus_name)
 	between(c, "weight", req.GetWeight(), 0, maxWeight)
 	c.labels("metadata", req.GetMetadata())
+	c.utf8("check_error", req.GetCheckError())
 }
 
 // listing validates the fields that listings share.

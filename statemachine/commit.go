@@ -15,6 +15,7 @@ func (m *Machine) commit() error {
 	a.saveHeads()
 	dues, leaseDues, wakes := a.nextDues(), a.nextLeaseDues(), a.nextWakes(false)
 	m.progress.raiseFloor(a.shard)
+	m.removals.Record(a.events) // first, so that a list without an instance has its removal
 	if err := a.batch.Commit(); err != nil {
 		return err
 	}

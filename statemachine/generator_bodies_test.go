@@ -270,6 +270,7 @@ var bodies = map[string]func(g *generator, c *logv1.Command){
 	"update_instance": func(g *generator, c *logv1.Command) {
 		c.Body = &logv1.Command_UpdateInstance{UpdateInstance: &logv1.UpdateInstance{
 			Service: g.name("s", 2), Id: g.name("i", 3), LeaseId: g.maybe(), CreateRevision: g.sometimes(g.token()),
+			Status: logv1.InstanceStatus(g.sometimes(int64(logv1.InstanceStatus_INSTANCE_STATUS_DOWN))), CheckError: g.name("error", 2),
 			Metadata: map[string]string{"a": "", "d": "4", "e": "5"}}}
 	},
 	"deregister_instance": func(g *generator, c *logv1.Command) {

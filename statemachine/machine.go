@@ -18,6 +18,7 @@ import (
 	"github.com/conclavehq/conclave/statemachine/feed"
 	"github.com/conclavehq/conclave/statemachine/holds"
 	"github.com/conclavehq/conclave/statemachine/internal/disconnects"
+	"github.com/conclavehq/conclave/statemachine/internal/removals"
 	"github.com/conclavehq/conclave/statemachine/mvcc"
 	"github.com/conclavehq/conclave/statemachine/store"
 )
@@ -42,6 +43,7 @@ type Machine struct {
 	operations  stats.Operations
 	holds       holds.History
 	disconnects disconnects.History
+	removals    removals.History
 	changed     changedNamespaces
 	// historyEvents is how many events a watcher reads from disk in one go.
 	historyEvents int
@@ -184,6 +186,7 @@ func (m *Machine) install(a *applier) (old *store.DB) {
 	old, m.mu.db = m.mu.db, a.db
 	m.mu.Unlock()
 	m.changed.add(live) // after the DB, which the reader then measures
+	m.removals.Reset()
 
 	m.feed.Reset(progress, a.shard.GetAppliedIndex())
 	m.progress.advance(a.shard)

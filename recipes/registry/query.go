@@ -18,6 +18,9 @@ func ListInstances(r core.Reader, q *queryv1.ListInstances) (*queryv1.ListInstan
 	if q.GetService() != "" {
 		from = keys.Name(from, q.GetService())
 	}
+	if q.GetId() != "" {
+		from = instanceKey(r, q.GetService(), q.GetId())
+	}
 	to := keys.After(from)
 	if q.GetAfterId() != "" {
 		service := q.GetService()

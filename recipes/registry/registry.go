@@ -81,6 +81,7 @@ func UpdateInstance(tx core.Tx, cmd *logv1.UpdateInstance) (*logv1.UpdateInstanc
 	}
 	before := rec.CloneVT()
 	setInstanceStatus(tx, rec, cmd.GetStatus(), cmd.GetLeaseId() == 0)
+	setCheckError(tx, rec, cmd.GetCheckError())
 	if cmd.Weight != nil {
 		rec.Weight = cmd.GetWeight()
 	}
@@ -98,8 +99,8 @@ func UpdateInstance(tx core.Tx, cmd *logv1.UpdateInstance) (*logv1.UpdateInstanc
 	if refusal := checkMetadata(rec.GetMetadata()); refusal != nil {
 		return nil, refusal
 	}
-	marked := rec.AdminDrain != before.AdminDrain
-	before.AdminDrain = rec.AdminDrain // clients do not see it
+	marked := rec.AdminDrain != before.AdminDrain || rec.CheckError != before.CheckError
+	before.AdminDrain, before.CheckError = rec.AdminDrain, rec.CheckError // watchers are not told of these
 	if proto.Equal(rec, before) {
 		if marked {
 			core.Save(tx, instanceKey(tx, cmd.GetService(), cmd.GetId()), rec)
@@ -119,6 +120,15 @@ func setInstanceStatus(tx core.Tx, rec *storagev1.InstanceRecord, status logv1.I
 	rec.Status = status
 	if core.Since(tx, core.Format7) {
 		rec.AdminDrain = admin && status == logv1.InstanceStatus_INSTANCE_STATUS_DRAINING
+	}
+}
+
+// setCheckError keeps the last error of a health check while the instance is down.
+func setCheckError(tx core.Tx, rec *storagev1.InstanceRecord, text string) {
+	if rec.Status != logv1.InstanceStatus_INSTANCE_STATUS_DOWN {
+		rec.CheckError = ""
+	} else if text != "" && core.Since(tx, core.Format18) {
+		rec.CheckError = text
 	}
 }
 
@@ -148,7 +158,7 @@ func DeregisterInstance(tx core.Tx, cmd *logv1.DeregisterInstance) (*logv1.Dereg
 		return nil, refusal
 	}
 	core.Disown(tx, rec.GetLeaseId(), ownedInstance, instanceColumns(cmd.GetService(), cmd.GetId()))
-	removeInstance(tx, cmd.GetService(), cmd.GetId(), rec, instanceDeregistered)
+	removeInstance(tx, cmd.GetService(), cmd.GetId(), rec, instanceDeregistered, 0)
 	return &logv1.DeregisterInstanceResult{}, nil
 }
 
@@ -159,7 +169,19 @@ func loseInstance(tx core.Tx, p core.OwnedItem, end core.SessionEnd) {
 	if !core.Load(tx, instanceKey(tx, p.Name, p.ID), rec) || rec.GetLeaseId() != end.LeaseID {
 		panic(fmt.Sprintf("recipes: lease %d owns instance %q of %q, which lease %d registered", end.LeaseID, p.ID, p.Name, rec.GetLeaseId()))
 	}
-	removeInstance(tx, p.Name, p.ID, rec, end.Cause)
+	var expiredMs int64
+	if core.Since(tx, core.Format18) && mayStillServe(rec, end) {
+		expiredMs = tx.WallMS()
+	}
+	removeInstance(tx, p.Name, p.ID, rec, end.Cause, expiredMs)
+}
+
+// mayStillServe reports whether a usable instance may only have lost its path to the cluster. A closed
+// connection is taken as the end of its process.
+func mayStillServe(rec *storagev1.InstanceRecord, end core.SessionEnd) bool {
+	status := rec.GetStatus()
+	return end.Cause == core.CauseExpired && !end.Disconnected && rec.GetWeight() > 0 &&
+		(status == logv1.InstanceStatus_INSTANCE_STATUS_SERVING || status == logv1.InstanceStatus_INSTANCE_STATUS_WARNING)
 }
 
 // loadInstance reads an instance for a change by its session or an administrator (lease
@@ -201,13 +223,14 @@ func saveInstance(tx core.Tx, service, id string, rec *storagev1.InstanceRecord)
 
 // removeInstance deletes an instance and notifies the watchers of its service. The
 // event has the last state of the instance, with the revision of its removal.
-func removeInstance(tx core.Tx, service, id string, rec *storagev1.InstanceRecord, cause string) {
+func removeInstance(tx core.Tx, service, id string, rec *storagev1.InstanceRecord, cause string, expiredMs int64) {
 	tx.Delete(instanceKey(tx, service, id))
 	rec.ModRevision = int64(tx.NextRevision())
 	tx.Emit(&queryv1.Event{Body: &queryv1.Event_Instance{Instance: &queryv1.InstanceEvent{
-		Instance: instanceInfo(service, id, rec),
-		Removed:  true,
-		Cause:    cause,
+		Instance:  instanceInfo(service, id, rec),
+		Removed:   true,
+		Cause:     cause,
+		ExpiredMs: expiredMs,
 	}}})
 }
 
@@ -230,6 +253,7 @@ func instanceInfo(service, id string, rec *storagev1.InstanceRecord) *logv1.Inst
 		Card:           rec.GetCard(),
 		CreateRevision: rec.GetCreateRevision(),
 		ModRevision:    rec.GetModRevision(),
+		CheckError:     rec.GetCheckError(),
 	}
 }
 

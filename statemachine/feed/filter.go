@@ -56,6 +56,11 @@ func Service(namespace uint32, service string) Filter {
 	return Filter{namespace: namespace, kind: kindService, name: service}
 }
 
+// Instance selects the changes of one instance, or with an empty ID those of its whole service.
+func Instance(namespace uint32, service, id string) Filter {
+	return Filter{namespace: namespace, kind: kindService, name: service, end: id}
+}
+
 // Services selects the changes of all instances of all services.
 func Services(namespace uint32) Filter {
 	return Filter{namespace: namespace, kind: kindServices}
@@ -140,7 +145,11 @@ func topicsOf(event *queryv1.Event, visit func(Filter)) {
 	case *queryv1.Event_Election:
 		visit(Election(namespace, body.Election.GetName()))
 	case *queryv1.Event_Instance:
-		visit(Service(namespace, body.Instance.GetInstance().GetService()))
+		changed := body.Instance.GetInstance()
+		if changed.GetId() != "" {
+			visit(Instance(namespace, changed.GetService(), changed.GetId()))
+		}
+		visit(Service(namespace, changed.GetService()))
 		visit(Services(namespace))
 	case *queryv1.Event_Lease:
 		visit(Lease(namespace, body.Lease.GetLeaseId()))

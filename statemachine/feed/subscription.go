@@ -76,6 +76,16 @@ type chunk struct {
 // StartIndex returns the log index after which the subscription has all events.
 func (s *Subscription) StartIndex() uint64 { return s.start }
 
+// Subscribers returns how many subscriptions of the feed have the same filter, including this one.
+func (s *Subscription) Subscribers() int {
+	s.feed.mu.Lock()
+	defer s.feed.mu.Unlock()
+	if t := s.feed.mu.topics[s.filter]; t != nil {
+		return len(t.subscribers)
+	}
+	return 0
+}
+
 // Next waits until events are pending and returns all of them. After ErrLagging or
 // ErrReset, it can be called again.
 func (s *Subscription) Next(ctx context.Context) (Batch, error) {

@@ -67,6 +67,9 @@ func (e *Explainer) instance(i *logv1.Instance) {
 	e.say(0, "instance {} of service {} at {} is {}, registered by {} since {}",
 		strconv.Quote(i.GetId()), translate.ResourceRef(logv1.Thing_THING_SERVICE, e.name), i.GetAddress(),
 		strings.ToLower(strings.TrimPrefix(i.GetStatus().String(), "INSTANCE_STATUS_")), i.GetCard(), began(i.GetCard()))
+	if i.GetCheckError() != "" {
+		e.say(1, "its health check has failed: {}", strconv.Quote(i.GetCheckError()))
+	}
 }
 
 // oneInstance explains an instance, and returns false if there is none with that ID.

@@ -1,6 +1,8 @@
 package translate
 
 import (
+	"strings"
+
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
@@ -38,7 +40,16 @@ func Instance(i *logv1.Instance) *conclavev1.Instance {
 		Card:           Card(i.GetCard()),
 		CreateRevision: i.GetCreateRevision(),
 		ModRevision:    i.GetModRevision(),
+		CheckError:     i.GetCheckError(),
 	}
+}
+
+// maxCheckErrorBytes limits the stored error of a health check.
+const maxCheckErrorBytes = 256
+
+// CheckError returns the error of a health check as it is stored: one short line.
+func CheckError(text string) string {
+	return strings.Join(strings.Fields(clip(text, maxCheckErrorBytes)), " ")
 }
 
 // ServiceSummary returns the numbers of a service for the API.

@@ -42,6 +42,7 @@ func (r *Router) ProposeAll(ctx context.Context, shard uint64, cmds []*logv1.Com
 			cmd.FirstRevision = r.catalog.NamespaceByID(id).GetFirstRevision()
 		}
 		r.keepHistory(cmd)
+		r.fitCheckError(cmd)
 		r.gate.FitFormat(cmd)
 		size += cmd.SizeVT()
 	}
@@ -76,6 +77,16 @@ func (r *Router) keepHistory(cmd *logv1.Command) {
 		body.CreateNamespace.KeepHistory = r.KeepHistory
 	case *logv1.Command_AddShard:
 		body.AddShard.KeepHistory = r.KeepHistory
+	}
+}
+
+// checkErrorFormat is the command format from which an instance stores the error of its health check.
+const checkErrorFormat = 18
+
+// fitCheckError removes that error while some node does not know it, so that the status still changes.
+func (r *Router) fitCheckError(cmd *logv1.Command) {
+	if update := cmd.GetUpdateInstance(); update.GetCheckError() != "" && r.catalog.Format() < checkErrorFormat {
+		update.CheckError = ""
 	}
 }
 

@@ -99,8 +99,10 @@ type Instance struct {
 	// Set by the server.
 	CreateRevision int64 `protobuf:"varint,10,opt,name=create_revision,json=createRevision,proto3" json:"create_revision,omitempty"`
 	ModRevision    int64 `protobuf:"varint,11,opt,name=mod_revision,json=modRevision,proto3" json:"mod_revision,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// While the status is DOWN, the last error that its health check has reported.
+	CheckError    string `protobuf:"bytes,12,opt,name=check_error,json=checkError,proto3" json:"check_error,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Instance) Reset() {
@@ -208,6 +210,13 @@ func (x *Instance) GetModRevision() int64 {
 		return x.ModRevision
 	}
 	return 0
+}
+
+func (x *Instance) GetCheckError() string {
+	if x != nil {
+		return x.CheckError
+	}
+	return ""
 }
 
 type RegisterInstanceRequest struct {
@@ -347,8 +356,11 @@ type UpdateInstanceRequest struct {
 	// The registration to change. If the instance has registered again since, the call fails with
 	// WRONG_STATE. 0 changes any.
 	CreateRevision int64 `protobuf:"varint,9,opt,name=create_revision,json=createRevision,proto3" json:"create_revision,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// The last error of the health check. It is cut to one line of 256 bytes, and stored while the
+	// status is DOWN. A new text alone takes no revision, and watchers are not told.
+	CheckError    string `protobuf:"bytes,10,opt,name=check_error,json=checkError,proto3" json:"check_error,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *UpdateInstanceRequest) Reset() {
@@ -442,6 +454,13 @@ func (x *UpdateInstanceRequest) GetCreateRevision() int64 {
 		return x.CreateRevision
 	}
 	return 0
+}
+
+func (x *UpdateInstanceRequest) GetCheckError() string {
+	if x != nil {
+		return x.CheckError
+	}
+	return ""
 }
 
 type UpdateInstanceResponse struct {
@@ -962,7 +981,9 @@ type WatchInstancesRequest struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
 	Namespace string                 `protobuf:"bytes,1,opt,name=namespace,proto3" json:"namespace,omitempty"`
 	// If empty, all services.
-	Service       string `protobuf:"bytes,2,opt,name=service,proto3" json:"service,omitempty"`
+	Service string `protobuf:"bytes,2,opt,name=service,proto3" json:"service,omitempty"`
+	// If set, only this instance of the service.
+	Id            string `protobuf:"bytes,3,opt,name=id,proto3" json:"id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1007,6 +1028,13 @@ func (x *WatchInstancesRequest) GetNamespace() string {
 func (x *WatchInstancesRequest) GetService() string {
 	if x != nil {
 		return x.Service
+	}
+	return ""
+}
+
+func (x *WatchInstancesRequest) GetId() string {
+	if x != nil {
+		return x.Id
 	}
 	return ""
 }
@@ -1076,8 +1104,11 @@ type WatchInstancesResponse struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
 	Revision int64                  `protobuf:"varint,1,opt,name=revision,proto3" json:"revision,omitempty"`
 	// Whether changes holds every instance, and so replaces earlier responses.
-	Snapshot      bool              `protobuf:"varint,2,opt,name=snapshot,proto3" json:"snapshot,omitempty"`
-	Changes       []*InstanceChange `protobuf:"bytes,3,rep,name=changes,proto3" json:"changes,omitempty"`
+	Snapshot bool              `protobuf:"varint,2,opt,name=snapshot,proto3" json:"snapshot,omitempty"`
+	Changes  []*InstanceChange `protobuf:"bytes,3,rep,name=changes,proto3" json:"changes,omitempty"`
+	// In a watch of one whole service, those of the removed instances that may still serve. A snapshot
+	// has the recent ones that the node remembers.
+	Expired       []*ExpiredInstance `protobuf:"bytes,4,rep,name=expired,proto3" json:"expired,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1133,11 +1164,80 @@ func (x *WatchInstancesResponse) GetChanges() []*InstanceChange {
 	return nil
 }
 
+func (x *WatchInstancesResponse) GetExpired() []*ExpiredInstance {
+	if x != nil {
+		return x.Expired
+	}
+	return nil
+}
+
+// ExpiredInstance was usable when its session expired, and its process was not seen to disconnect.
+type ExpiredInstance struct {
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Id      string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	Address string                 `protobuf:"bytes,2,opt,name=address,proto3" json:"address,omitempty"`
+	// How much longer a balancer without any other instance may use it.
+	UsableFor     *durationpb.Duration `protobuf:"bytes,3,opt,name=usable_for,json=usableFor,proto3" json:"usable_for,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ExpiredInstance) Reset() {
+	*x = ExpiredInstance{}
+	mi := &file_conclave_v1_registry_proto_msgTypes[15]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ExpiredInstance) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ExpiredInstance) ProtoMessage() {}
+
+func (x *ExpiredInstance) ProtoReflect() protoreflect.Message {
+	mi := &file_conclave_v1_registry_proto_msgTypes[15]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ExpiredInstance.ProtoReflect.Descriptor instead.
+func (*ExpiredInstance) Descriptor() ([]byte, []int) {
+	return file_conclave_v1_registry_proto_rawDescGZIP(), []int{15}
+}
+
+func (x *ExpiredInstance) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *ExpiredInstance) GetAddress() string {
+	if x != nil {
+		return x.Address
+	}
+	return ""
+}
+
+func (x *ExpiredInstance) GetUsableFor() *durationpb.Duration {
+	if x != nil {
+		return x.UsableFor
+	}
+	return nil
+}
+
 var File_conclave_v1_registry_proto protoreflect.FileDescriptor
 
 const file_conclave_v1_registry_proto_rawDesc = "" +
 	"\n" +
-	"\x1aconclave/v1/registry.proto\x12\vconclave.v1\x1a\x17conclave/v1/types.proto\x1a\x1egoogle/protobuf/duration.proto\"\xbb\x03\n" +
+	"\x1aconclave/v1/registry.proto\x12\vconclave.v1\x1a\x17conclave/v1/types.proto\x1a\x1egoogle/protobuf/duration.proto\"\xdc\x03\n" +
 	"\bInstance\x12\x18\n" +
 	"\aservice\x18\x01 \x01(\tR\aservice\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\tR\x02id\x12\x18\n" +
@@ -1150,7 +1250,9 @@ const file_conclave_v1_registry_proto_rawDesc = "" +
 	"\x04card\x18\t \x01(\v2\x11.conclave.v1.CardR\x04card\x12'\n" +
 	"\x0fcreate_revision\x18\n" +
 	" \x01(\x03R\x0ecreateRevision\x12!\n" +
-	"\fmod_revision\x18\v \x01(\x03R\vmodRevision\x1a;\n" +
+	"\fmod_revision\x18\v \x01(\x03R\vmodRevision\x12\x1f\n" +
+	"\vcheck_error\x18\f \x01(\tR\n" +
+	"checkError\x1a;\n" +
 	"\rMetadataEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xcb\x01\n" +
@@ -1162,7 +1264,7 @@ const file_conclave_v1_registry_proto_rawDesc = "" +
 	"\x10former_lease_ids\x18\x04 \x03(\x03R\x0eformerLeaseIds\"i\n" +
 	"\x18RegisterInstanceResponse\x12\x1a\n" +
 	"\brevision\x18\x01 \x01(\x03R\brevision\x121\n" +
-	"\binstance\x18\x02 \x01(\v2\x15.conclave.v1.InstanceR\binstance\"\xc2\x03\n" +
+	"\binstance\x18\x02 \x01(\v2\x15.conclave.v1.InstanceR\binstance\"\xe3\x03\n" +
 	"\x15UpdateInstanceRequest\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x125\n" +
 	"\n" +
@@ -1173,7 +1275,10 @@ const file_conclave_v1_registry_proto_rawDesc = "" +
 	"\x06status\x18\x06 \x01(\x0e2\x1b.conclave.v1.InstanceStatusR\x06status\x12\x1b\n" +
 	"\x06weight\x18\a \x01(\rH\x00R\x06weight\x88\x01\x01\x12L\n" +
 	"\bmetadata\x18\b \x03(\v20.conclave.v1.UpdateInstanceRequest.MetadataEntryR\bmetadata\x12'\n" +
-	"\x0fcreate_revision\x18\t \x01(\x03R\x0ecreateRevision\x1a;\n" +
+	"\x0fcreate_revision\x18\t \x01(\x03R\x0ecreateRevision\x12\x1f\n" +
+	"\vcheck_error\x18\n" +
+	" \x01(\tR\n" +
+	"checkError\x1a;\n" +
 	"\rMetadataEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01B\t\n" +
@@ -1214,18 +1319,25 @@ const file_conclave_v1_registry_proto_rawDesc = "" +
 	"\x14ListServicesResponse\x12\x1a\n" +
 	"\brevision\x18\x01 \x01(\x03R\brevision\x127\n" +
 	"\bservices\x18\x02 \x03(\v2\x1b.conclave.v1.ServiceSummaryR\bservices\x12\x12\n" +
-	"\x04more\x18\x03 \x01(\bR\x04more\"O\n" +
+	"\x04more\x18\x03 \x01(\bR\x04more\"_\n" +
 	"\x15WatchInstancesRequest\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x18\n" +
-	"\aservice\x18\x02 \x01(\tR\aservice\"s\n" +
+	"\aservice\x18\x02 \x01(\tR\aservice\x12\x0e\n" +
+	"\x02id\x18\x03 \x01(\tR\x02id\"s\n" +
 	"\x0eInstanceChange\x121\n" +
 	"\binstance\x18\x01 \x01(\v2\x15.conclave.v1.InstanceR\binstance\x12\x18\n" +
 	"\aremoved\x18\x02 \x01(\bR\aremoved\x12\x14\n" +
-	"\x05cause\x18\x03 \x01(\tR\x05cause\"\x87\x01\n" +
+	"\x05cause\x18\x03 \x01(\tR\x05cause\"\xbf\x01\n" +
 	"\x16WatchInstancesResponse\x12\x1a\n" +
 	"\brevision\x18\x01 \x01(\x03R\brevision\x12\x1a\n" +
 	"\bsnapshot\x18\x02 \x01(\bR\bsnapshot\x125\n" +
-	"\achanges\x18\x03 \x03(\v2\x1b.conclave.v1.InstanceChangeR\achanges*\xc1\x01\n" +
+	"\achanges\x18\x03 \x03(\v2\x1b.conclave.v1.InstanceChangeR\achanges\x126\n" +
+	"\aexpired\x18\x04 \x03(\v2\x1c.conclave.v1.ExpiredInstanceR\aexpired\"u\n" +
+	"\x0fExpiredInstance\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\tR\x02id\x12\x18\n" +
+	"\aaddress\x18\x02 \x01(\tR\aaddress\x128\n" +
+	"\n" +
+	"usable_for\x18\x03 \x01(\v2\x19.google.protobuf.DurationR\tusableFor*\xc1\x01\n" +
 	"\x0eInstanceStatus\x12\x1f\n" +
 	"\x1bINSTANCE_STATUS_UNSPECIFIED\x10\x00\x12\x1c\n" +
 	"\x18INSTANCE_STATUS_STARTING\x10\x01\x12\x1b\n" +
@@ -1255,7 +1367,7 @@ func file_conclave_v1_registry_proto_rawDescGZIP() []byte {
 }
 
 var file_conclave_v1_registry_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_conclave_v1_registry_proto_msgTypes = make([]protoimpl.MessageInfo, 17)
+var file_conclave_v1_registry_proto_msgTypes = make([]protoimpl.MessageInfo, 18)
 var file_conclave_v1_registry_proto_goTypes = []any{
 	(InstanceStatus)(0),                // 0: conclave.v1.InstanceStatus
 	(*Instance)(nil),                   // 1: conclave.v1.Instance
@@ -1273,46 +1385,49 @@ var file_conclave_v1_registry_proto_goTypes = []any{
 	(*WatchInstancesRequest)(nil),      // 13: conclave.v1.WatchInstancesRequest
 	(*InstanceChange)(nil),             // 14: conclave.v1.InstanceChange
 	(*WatchInstancesResponse)(nil),     // 15: conclave.v1.WatchInstancesResponse
-	nil,                                // 16: conclave.v1.Instance.MetadataEntry
-	nil,                                // 17: conclave.v1.UpdateInstanceRequest.MetadataEntry
-	(*Card)(nil),                       // 18: conclave.v1.Card
-	(*RequestId)(nil),                  // 19: conclave.v1.RequestId
-	(*durationpb.Duration)(nil),        // 20: google.protobuf.Duration
+	(*ExpiredInstance)(nil),            // 16: conclave.v1.ExpiredInstance
+	nil,                                // 17: conclave.v1.Instance.MetadataEntry
+	nil,                                // 18: conclave.v1.UpdateInstanceRequest.MetadataEntry
+	(*Card)(nil),                       // 19: conclave.v1.Card
+	(*RequestId)(nil),                  // 20: conclave.v1.RequestId
+	(*durationpb.Duration)(nil),        // 21: google.protobuf.Duration
 }
 var file_conclave_v1_registry_proto_depIdxs = []int32{
-	16, // 0: conclave.v1.Instance.metadata:type_name -> conclave.v1.Instance.MetadataEntry
+	17, // 0: conclave.v1.Instance.metadata:type_name -> conclave.v1.Instance.MetadataEntry
 	0,  // 1: conclave.v1.Instance.status:type_name -> conclave.v1.InstanceStatus
-	18, // 2: conclave.v1.Instance.card:type_name -> conclave.v1.Card
-	19, // 3: conclave.v1.RegisterInstanceRequest.request_id:type_name -> conclave.v1.RequestId
+	19, // 2: conclave.v1.Instance.card:type_name -> conclave.v1.Card
+	20, // 3: conclave.v1.RegisterInstanceRequest.request_id:type_name -> conclave.v1.RequestId
 	1,  // 4: conclave.v1.RegisterInstanceRequest.instance:type_name -> conclave.v1.Instance
 	1,  // 5: conclave.v1.RegisterInstanceResponse.instance:type_name -> conclave.v1.Instance
-	19, // 6: conclave.v1.UpdateInstanceRequest.request_id:type_name -> conclave.v1.RequestId
+	20, // 6: conclave.v1.UpdateInstanceRequest.request_id:type_name -> conclave.v1.RequestId
 	0,  // 7: conclave.v1.UpdateInstanceRequest.status:type_name -> conclave.v1.InstanceStatus
-	17, // 8: conclave.v1.UpdateInstanceRequest.metadata:type_name -> conclave.v1.UpdateInstanceRequest.MetadataEntry
+	18, // 8: conclave.v1.UpdateInstanceRequest.metadata:type_name -> conclave.v1.UpdateInstanceRequest.MetadataEntry
 	1,  // 9: conclave.v1.UpdateInstanceResponse.instance:type_name -> conclave.v1.Instance
-	19, // 10: conclave.v1.DeregisterInstanceRequest.request_id:type_name -> conclave.v1.RequestId
-	20, // 11: conclave.v1.ListInstancesRequest.wait:type_name -> google.protobuf.Duration
+	20, // 10: conclave.v1.DeregisterInstanceRequest.request_id:type_name -> conclave.v1.RequestId
+	21, // 11: conclave.v1.ListInstancesRequest.wait:type_name -> google.protobuf.Duration
 	1,  // 12: conclave.v1.ListInstancesResponse.instances:type_name -> conclave.v1.Instance
 	11, // 13: conclave.v1.ListServicesResponse.services:type_name -> conclave.v1.ServiceSummary
 	1,  // 14: conclave.v1.InstanceChange.instance:type_name -> conclave.v1.Instance
 	14, // 15: conclave.v1.WatchInstancesResponse.changes:type_name -> conclave.v1.InstanceChange
-	2,  // 16: conclave.v1.RegistryService.RegisterInstance:input_type -> conclave.v1.RegisterInstanceRequest
-	4,  // 17: conclave.v1.RegistryService.UpdateInstance:input_type -> conclave.v1.UpdateInstanceRequest
-	6,  // 18: conclave.v1.RegistryService.DeregisterInstance:input_type -> conclave.v1.DeregisterInstanceRequest
-	8,  // 19: conclave.v1.RegistryService.ListInstances:input_type -> conclave.v1.ListInstancesRequest
-	10, // 20: conclave.v1.RegistryService.ListServices:input_type -> conclave.v1.ListServicesRequest
-	13, // 21: conclave.v1.RegistryService.WatchInstances:input_type -> conclave.v1.WatchInstancesRequest
-	3,  // 22: conclave.v1.RegistryService.RegisterInstance:output_type -> conclave.v1.RegisterInstanceResponse
-	5,  // 23: conclave.v1.RegistryService.UpdateInstance:output_type -> conclave.v1.UpdateInstanceResponse
-	7,  // 24: conclave.v1.RegistryService.DeregisterInstance:output_type -> conclave.v1.DeregisterInstanceResponse
-	9,  // 25: conclave.v1.RegistryService.ListInstances:output_type -> conclave.v1.ListInstancesResponse
-	12, // 26: conclave.v1.RegistryService.ListServices:output_type -> conclave.v1.ListServicesResponse
-	15, // 27: conclave.v1.RegistryService.WatchInstances:output_type -> conclave.v1.WatchInstancesResponse
-	22, // [22:28] is the sub-list for method output_type
-	16, // [16:22] is the sub-list for method input_type
-	16, // [16:16] is the sub-list for extension type_name
-	16, // [16:16] is the sub-list for extension extendee
-	0,  // [0:16] is the sub-list for field type_name
+	16, // 16: conclave.v1.WatchInstancesResponse.expired:type_name -> conclave.v1.ExpiredInstance
+	21, // 17: conclave.v1.ExpiredInstance.usable_for:type_name -> google.protobuf.Duration
+	2,  // 18: conclave.v1.RegistryService.RegisterInstance:input_type -> conclave.v1.RegisterInstanceRequest
+	4,  // 19: conclave.v1.RegistryService.UpdateInstance:input_type -> conclave.v1.UpdateInstanceRequest
+	6,  // 20: conclave.v1.RegistryService.DeregisterInstance:input_type -> conclave.v1.DeregisterInstanceRequest
+	8,  // 21: conclave.v1.RegistryService.ListInstances:input_type -> conclave.v1.ListInstancesRequest
+	10, // 22: conclave.v1.RegistryService.ListServices:input_type -> conclave.v1.ListServicesRequest
+	13, // 23: conclave.v1.RegistryService.WatchInstances:input_type -> conclave.v1.WatchInstancesRequest
+	3,  // 24: conclave.v1.RegistryService.RegisterInstance:output_type -> conclave.v1.RegisterInstanceResponse
+	5,  // 25: conclave.v1.RegistryService.UpdateInstance:output_type -> conclave.v1.UpdateInstanceResponse
+	7,  // 26: conclave.v1.RegistryService.DeregisterInstance:output_type -> conclave.v1.DeregisterInstanceResponse
+	9,  // 27: conclave.v1.RegistryService.ListInstances:output_type -> conclave.v1.ListInstancesResponse
+	12, // 28: conclave.v1.RegistryService.ListServices:output_type -> conclave.v1.ListServicesResponse
+	15, // 29: conclave.v1.RegistryService.WatchInstances:output_type -> conclave.v1.WatchInstancesResponse
+	24, // [24:30] is the sub-list for method output_type
+	18, // [18:24] is the sub-list for method input_type
+	18, // [18:18] is the sub-list for extension type_name
+	18, // [18:18] is the sub-list for extension extendee
+	0,  // [0:18] is the sub-list for field type_name
 }
 
 func init() { file_conclave_v1_registry_proto_init() }
@@ -1328,7 +1443,7 @@ func file_conclave_v1_registry_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_conclave_v1_registry_proto_rawDesc), len(file_conclave_v1_registry_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   17,
+			NumMessages:   18,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -90,6 +90,7 @@ export function ServiceScreen(): JSX.Element {
               of={[
                 ["ID", <Text of={chosen.id} />],
                 ["Address", <Text of={chosen.address} />],
+                ["Health check", chosen.checkError && <Text of={chosen.checkError} multiline />],
                 ["Zone", chosen.zone && <Text of={chosen.zone} />],
                 ["Metadata", pairs(chosen.metadata)],
                 ["Registered", <When at={chosen.card?.since} />],

@@ -94,6 +94,7 @@ type Instance struct {
 	Card           *Card                  `protobuf:"bytes,9,opt,name=card,proto3" json:"card,omitempty"`
 	CreateRevision int64                  `protobuf:"varint,10,opt,name=create_revision,json=createRevision,proto3" json:"create_revision,omitempty"`
 	ModRevision    int64                  `protobuf:"varint,11,opt,name=mod_revision,json=modRevision,proto3" json:"mod_revision,omitempty"`
+	CheckError     string                 `protobuf:"bytes,12,opt,name=check_error,json=checkError,proto3" json:"check_error,omitempty"`
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
@@ -203,6 +204,13 @@ func (x *Instance) GetModRevision() int64 {
 		return x.ModRevision
 	}
 	return 0
+}
+
+func (x *Instance) GetCheckError() string {
+	if x != nil {
+		return x.CheckError
+	}
+	return ""
 }
 
 // RegisterInstance adds an instance under a session, or replaces what the
@@ -318,8 +326,10 @@ type UpdateInstance struct {
 	Metadata map[string]string `protobuf:"bytes,6,rep,name=metadata,proto3" json:"metadata,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	// Above 0: only the registration of this revision.
 	CreateRevision int64 `protobuf:"varint,7,opt,name=create_revision,json=createRevision,proto3" json:"create_revision,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// Empty: unchanged.
+	CheckError    string `protobuf:"bytes,8,opt,name=check_error,json=checkError,proto3" json:"check_error,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *UpdateInstance) Reset() {
@@ -399,6 +409,13 @@ func (x *UpdateInstance) GetCreateRevision() int64 {
 		return x.CreateRevision
 	}
 	return 0
+}
+
+func (x *UpdateInstance) GetCheckError() string {
+	if x != nil {
+		return x.CheckError
+	}
+	return ""
 }
 
 type UpdateInstanceResult struct {
@@ -546,7 +563,7 @@ var File_conclave_log_v1_registry_proto protoreflect.FileDescriptor
 
 const file_conclave_log_v1_registry_proto_rawDesc = "" +
 	"\n" +
-	"\x1econclave/log/v1/registry.proto\x12\x0fconclave.log.v1\x1a\x1bconclave/log/v1/marks.proto\x1a\x1bconclave/log/v1/types.proto\"\xc7\x03\n" +
+	"\x1econclave/log/v1/registry.proto\x12\x0fconclave.log.v1\x1a\x1bconclave/log/v1/marks.proto\x1a\x1bconclave/log/v1/types.proto\"\xf2\x03\n" +
 	"\bInstance\x12\x18\n" +
 	"\aservice\x18\x01 \x01(\tR\aservice\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\tR\x02id\x12\x18\n" +
@@ -559,7 +576,9 @@ const file_conclave_log_v1_registry_proto_rawDesc = "" +
 	"\x04card\x18\t \x01(\v2\x15.conclave.log.v1.CardR\x04card\x12'\n" +
 	"\x0fcreate_revision\x18\n" +
 	" \x01(\x03R\x0ecreateRevision\x12!\n" +
-	"\fmod_revision\x18\v \x01(\x03R\vmodRevision\x1a;\n" +
+	"\fmod_revision\x18\v \x01(\x03R\vmodRevision\x12)\n" +
+	"\vcheck_error\x18\f \x01(\tB\b\xaa\xf4\xbc\x8e\f\x02\b\x12R\n" +
+	"checkError\x1a;\n" +
 	"\rMetadataEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"}\n" +
@@ -567,7 +586,7 @@ const file_conclave_log_v1_registry_proto_rawDesc = "" +
 	"\binstance\x18\x01 \x01(\v2\x19.conclave.log.v1.InstanceB\b\xaa\xf4\xbc\x8e\f\x02 \x02R\binstance\x12(\n" +
 	"\x10former_lease_ids\x18\x02 \x03(\x03R\x0eformerLeaseIds\"O\n" +
 	"\x16RegisterInstanceResult\x125\n" +
-	"\binstance\x18\x01 \x01(\v2\x19.conclave.log.v1.InstanceR\binstance\"\xf1\x02\n" +
+	"\binstance\x18\x01 \x01(\v2\x19.conclave.log.v1.InstanceR\binstance\"\x9c\x03\n" +
 	"\x0eUpdateInstance\x12\x18\n" +
 	"\aservice\x18\x01 \x01(\tR\aservice\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\tR\x02id\x12#\n" +
@@ -575,7 +594,9 @@ const file_conclave_log_v1_registry_proto_rawDesc = "" +
 	"\x06status\x18\x04 \x01(\x0e2\x1f.conclave.log.v1.InstanceStatusR\x06status\x12\x1b\n" +
 	"\x06weight\x18\x05 \x01(\rH\x00R\x06weight\x88\x01\x01\x12I\n" +
 	"\bmetadata\x18\x06 \x03(\v2-.conclave.log.v1.UpdateInstance.MetadataEntryR\bmetadata\x12'\n" +
-	"\x0fcreate_revision\x18\a \x01(\x03R\x0ecreateRevision\x1a;\n" +
+	"\x0fcreate_revision\x18\a \x01(\x03R\x0ecreateRevision\x12)\n" +
+	"\vcheck_error\x18\b \x01(\tB\b\xaa\xf4\xbc\x8e\f\x02\b\x12R\n" +
+	"checkError\x1a;\n" +
 	"\rMetadataEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01B\t\n" +

@@ -35,6 +35,7 @@ func (m *Instance) CloneVT() *Instance {
 	r.Card = m.Card.CloneVT()
 	r.CreateRevision = m.CreateRevision
 	r.ModRevision = m.ModRevision
+	r.CheckError = m.CheckError
 	if rhs := m.Metadata; rhs != nil {
 		tmpContainer := make(map[string]string, len(rhs))
 		for k, v := range rhs {
@@ -102,6 +103,7 @@ func (m *UpdateInstance) CloneVT() *UpdateInstance {
 	r.LeaseId = m.LeaseId
 	r.Status = m.Status
 	r.CreateRevision = m.CreateRevision
+	r.CheckError = m.CheckError
 	if rhs := m.Weight; rhs != nil {
 		tmpVal := *rhs
 		r.Weight = &tmpVal
@@ -205,6 +207,13 @@ func (m *Instance) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 	if m.unknownFields != nil {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
+	}
+	if len(m.CheckError) > 0 {
+		i -= len(m.CheckError)
+		copy(dAtA[i:], m.CheckError)
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(len(m.CheckError)))
+		i--
+		dAtA[i] = 0x62
 	}
 	if m.ModRevision != 0 {
 		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.ModRevision))
@@ -427,6 +436,13 @@ func (m *UpdateInstance) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 	if m.unknownFields != nil {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
+	}
+	if len(m.CheckError) > 0 {
+		i -= len(m.CheckError)
+		copy(dAtA[i:], m.CheckError)
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(len(m.CheckError)))
+		i--
+		dAtA[i] = 0x42
 	}
 	if m.CreateRevision != 0 {
 		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.CreateRevision))
@@ -661,6 +677,10 @@ func (m *Instance) SizeVT() (n int) {
 	if m.ModRevision != 0 {
 		n += 1 + protohelpers.SizeOfVarint(uint64(m.ModRevision))
 	}
+	l = len(m.CheckError)
+	if l > 0 {
+		n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
+	}
 	n += len(m.unknownFields)
 	return n
 }
@@ -733,6 +753,10 @@ func (m *UpdateInstance) SizeVT() (n int) {
 	}
 	if m.CreateRevision != 0 {
 		n += 1 + protohelpers.SizeOfVarint(uint64(m.CreateRevision))
+	}
+	l = len(m.CheckError)
+	if l > 0 {
+		n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
 	}
 	n += len(m.unknownFields)
 	return n
@@ -1001,6 +1025,14 @@ func (m *Instance) UnmarshalVT(dAtA []byte) error {
 			}
 			iNdEx = next
 			m.ModRevision = int64(value)
+		case 12:
+			next, postIndex, bad := decode.Bytes(dAtA, iNdEx, wire)
+			if bad != nil {
+				return bad
+			}
+			iNdEx = next
+			m.CheckError = string(dAtA[iNdEx:postIndex])
+			iNdEx = postIndex
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
@@ -1409,6 +1441,14 @@ func (m *UpdateInstance) UnmarshalVT(dAtA []byte) error {
 			}
 			iNdEx = next
 			m.CreateRevision = int64(value)
+		case 8:
+			next, postIndex, bad := decode.Bytes(dAtA, iNdEx, wire)
+			if bad != nil {
+				return bad
+			}
+			iNdEx = next
+			m.CheckError = string(dAtA[iNdEx:postIndex])
+			iNdEx = postIndex
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
@@ -1863,6 +1903,18 @@ func (m *Instance) UnmarshalVTUnsafe(dAtA []byte) error {
 			}
 			iNdEx = next
 			m.ModRevision = int64(value)
+		case 12:
+			next, postIndex, bad := decode.Bytes(dAtA, iNdEx, wire)
+			if bad != nil {
+				return bad
+			}
+			iNdEx = next
+			var stringValue string
+			if postIndex-iNdEx > 0 {
+				stringValue = unsafe.String(&dAtA[iNdEx], postIndex-iNdEx)
+			}
+			m.CheckError = stringValue
+			iNdEx = postIndex
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
@@ -2223,6 +2275,18 @@ func (m *UpdateInstance) UnmarshalVTUnsafe(dAtA []byte) error {
 			}
 			iNdEx = next
 			m.CreateRevision = int64(value)
+		case 8:
+			next, postIndex, bad := decode.Bytes(dAtA, iNdEx, wire)
+			if bad != nil {
+				return bad
+			}
+			iNdEx = next
+			var stringValue string
+			if postIndex-iNdEx > 0 {
+				stringValue = unsafe.String(&dAtA[iNdEx], postIndex-iNdEx)
+			}
+			m.CheckError = stringValue
+			iNdEx = postIndex
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

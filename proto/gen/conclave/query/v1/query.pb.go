@@ -2447,7 +2447,10 @@ type InstanceEvent struct {
 	Instance *v1.Instance           `protobuf:"bytes,1,opt,name=instance,proto3" json:"instance,omitempty"`
 	Removed  bool                   `protobuf:"varint,2,opt,name=removed,proto3" json:"removed,omitempty"`
 	// removed only: deregistered or session ended.
-	Cause         string `protobuf:"bytes,3,opt,name=cause,proto3" json:"cause,omitempty"`
+	Cause string `protobuf:"bytes,3,opt,name=cause,proto3" json:"cause,omitempty"`
+	// The Unix time of the removal, if the instance may still serve: it was usable, and its session has
+	// expired without a disconnect. Since command format 18.
+	ExpiredMs     int64 `protobuf:"varint,4,opt,name=expired_ms,json=expiredMs,proto3" json:"expired_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2501,6 +2504,13 @@ func (x *InstanceEvent) GetCause() string {
 		return x.Cause
 	}
 	return ""
+}
+
+func (x *InstanceEvent) GetExpiredMs() int64 {
+	if x != nil {
+		return x.ExpiredMs
+	}
+	return 0
 }
 
 // LeaseEvent reports the end of a lease.
@@ -2919,11 +2929,13 @@ const file_conclave_query_v1_query_proto_rawDesc = "" +
 	"\x0fKIND_PARTITIONS\x10\x05\"V\n" +
 	"\rElectionEvent\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x121\n" +
-	"\x06leader\x18\x02 \x01(\v2\x19.conclave.query.v1.LeaderR\x06leader\"v\n" +
+	"\x06leader\x18\x02 \x01(\v2\x19.conclave.query.v1.LeaderR\x06leader\"\x95\x01\n" +
 	"\rInstanceEvent\x125\n" +
 	"\binstance\x18\x01 \x01(\v2\x19.conclave.log.v1.InstanceR\binstance\x12\x18\n" +
 	"\aremoved\x18\x02 \x01(\bR\aremoved\x12\x14\n" +
-	"\x05cause\x18\x03 \x01(\tR\x05cause\"\xa2\x01\n" +
+	"\x05cause\x18\x03 \x01(\tR\x05cause\x12\x1d\n" +
+	"\n" +
+	"expired_ms\x18\x04 \x01(\x03R\texpiredMs\"\xa2\x01\n" +
 	"\n" +
 	"LeaseEvent\x12\x19\n" +
 	"\blease_id\x18\x01 \x01(\x03R\aleaseId\x12\x14\n" +

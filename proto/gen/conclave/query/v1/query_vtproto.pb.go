@@ -2928,6 +2928,11 @@ func (m *InstanceEvent) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.ExpiredMs != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.ExpiredMs))
+		i--
+		dAtA[i] = 0x20
+	}
 	if len(m.Cause) > 0 {
 		i -= len(m.Cause)
 		copy(dAtA[i:], m.Cause)
@@ -4799,6 +4804,9 @@ func (m *InstanceEvent) SizeVT() (n int) {
 	l = len(m.Cause)
 	if l > 0 {
 		n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
+	}
+	if m.ExpiredMs != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.ExpiredMs))
 	}
 	n += len(m.unknownFields)
 	return n
@@ -7743,6 +7751,14 @@ func (m *InstanceEvent) UnmarshalVT(dAtA []byte) error {
 			iNdEx = next
 			m.Cause = string(dAtA[iNdEx:postIndex])
 			iNdEx = postIndex
+		case 4:
+			m.ExpiredMs = 0
+			value, next, bad := decode.Varint(dAtA, iNdEx, wire)
+			if bad != nil {
+				return bad
+			}
+			iNdEx = next
+			m.ExpiredMs = int64(value)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

@@ -29,6 +29,10 @@ type ListInstances struct {
 	AfterService string `protobuf:"bytes,2,opt,name=after_service,json=afterService,proto3" json:"after_service,omitempty"`
 	AfterId      string `protobuf:"bytes,3,opt,name=after_id,json=afterId,proto3" json:"after_id,omitempty"`
 	Limit        int32  `protobuf:"varint,4,opt,name=limit,proto3" json:"limit,omitempty"`
+	// If set, only this instance of the service.
+	Id string `protobuf:"bytes,5,opt,name=id,proto3" json:"id,omitempty"`
+	// Above 0: the result also has the service's instances that have expired since this Unix time.
+	ExpiredSinceMs int64 `protobuf:"varint,6,opt,name=expired_since_ms,json=expiredSinceMs,proto3" json:"expired_since_ms,omitempty"`
 	// Absent: all names.
 	Visible       *Visible `protobuf:"bytes,10,opt,name=visible,proto3" json:"visible,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -93,6 +97,20 @@ func (x *ListInstances) GetLimit() int32 {
 	return 0
 }
 
+func (x *ListInstances) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *ListInstances) GetExpiredSinceMs() int64 {
+	if x != nil {
+		return x.ExpiredSinceMs
+	}
+	return 0
+}
+
 func (x *ListInstances) GetVisible() *Visible {
 	if x != nil {
 		return x.Visible
@@ -101,10 +119,12 @@ func (x *ListInstances) GetVisible() *Visible {
 }
 
 type ListInstancesResult struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Instances     []*v1.Instance         `protobuf:"bytes,1,rep,name=instances,proto3" json:"instances,omitempty"`
-	More          bool                   `protobuf:"varint,2,opt,name=more,proto3" json:"more,omitempty"`
-	Revision      int64                  `protobuf:"varint,3,opt,name=revision,proto3" json:"revision,omitempty"`
+	state     protoimpl.MessageState `protogen:"open.v1"`
+	Instances []*v1.Instance         `protobuf:"bytes,1,rep,name=instances,proto3" json:"instances,omitempty"`
+	More      bool                   `protobuf:"varint,2,opt,name=more,proto3" json:"more,omitempty"`
+	Revision  int64                  `protobuf:"varint,3,opt,name=revision,proto3" json:"revision,omitempty"`
+	// Those that this replica remembers.
+	Expired       []*ExpiredInstance `protobuf:"bytes,4,rep,name=expired,proto3" json:"expired,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -160,6 +180,74 @@ func (x *ListInstancesResult) GetRevision() int64 {
 	return 0
 }
 
+func (x *ListInstancesResult) GetExpired() []*ExpiredInstance {
+	if x != nil {
+		return x.Expired
+	}
+	return nil
+}
+
+// ExpiredInstance is a removed instance that may still serve; see InstanceEvent.
+type ExpiredInstance struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	Address       string                 `protobuf:"bytes,2,opt,name=address,proto3" json:"address,omitempty"`
+	ExpiredMs     int64                  `protobuf:"varint,3,opt,name=expired_ms,json=expiredMs,proto3" json:"expired_ms,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ExpiredInstance) Reset() {
+	*x = ExpiredInstance{}
+	mi := &file_conclave_query_v1_registry_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ExpiredInstance) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ExpiredInstance) ProtoMessage() {}
+
+func (x *ExpiredInstance) ProtoReflect() protoreflect.Message {
+	mi := &file_conclave_query_v1_registry_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ExpiredInstance.ProtoReflect.Descriptor instead.
+func (*ExpiredInstance) Descriptor() ([]byte, []int) {
+	return file_conclave_query_v1_registry_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *ExpiredInstance) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *ExpiredInstance) GetAddress() string {
+	if x != nil {
+		return x.Address
+	}
+	return ""
+}
+
+func (x *ExpiredInstance) GetExpiredMs() int64 {
+	if x != nil {
+		return x.ExpiredMs
+	}
+	return 0
+}
+
 type ListServices struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Prefix string                 `protobuf:"bytes,1,opt,name=prefix,proto3" json:"prefix,omitempty"`
@@ -173,7 +261,7 @@ type ListServices struct {
 
 func (x *ListServices) Reset() {
 	*x = ListServices{}
-	mi := &file_conclave_query_v1_registry_proto_msgTypes[2]
+	mi := &file_conclave_query_v1_registry_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -185,7 +273,7 @@ func (x *ListServices) String() string {
 func (*ListServices) ProtoMessage() {}
 
 func (x *ListServices) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_query_v1_registry_proto_msgTypes[2]
+	mi := &file_conclave_query_v1_registry_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -198,7 +286,7 @@ func (x *ListServices) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListServices.ProtoReflect.Descriptor instead.
 func (*ListServices) Descriptor() ([]byte, []int) {
-	return file_conclave_query_v1_registry_proto_rawDescGZIP(), []int{2}
+	return file_conclave_query_v1_registry_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *ListServices) GetPrefix() string {
@@ -239,7 +327,7 @@ type ListServicesResult struct {
 
 func (x *ListServicesResult) Reset() {
 	*x = ListServicesResult{}
-	mi := &file_conclave_query_v1_registry_proto_msgTypes[3]
+	mi := &file_conclave_query_v1_registry_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -251,7 +339,7 @@ func (x *ListServicesResult) String() string {
 func (*ListServicesResult) ProtoMessage() {}
 
 func (x *ListServicesResult) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_query_v1_registry_proto_msgTypes[3]
+	mi := &file_conclave_query_v1_registry_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -264,7 +352,7 @@ func (x *ListServicesResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListServicesResult.ProtoReflect.Descriptor instead.
 func (*ListServicesResult) Descriptor() ([]byte, []int) {
-	return file_conclave_query_v1_registry_proto_rawDescGZIP(), []int{3}
+	return file_conclave_query_v1_registry_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *ListServicesResult) GetServices() []*ServiceSummary {
@@ -292,7 +380,7 @@ type ServiceSummary struct {
 
 func (x *ServiceSummary) Reset() {
 	*x = ServiceSummary{}
-	mi := &file_conclave_query_v1_registry_proto_msgTypes[4]
+	mi := &file_conclave_query_v1_registry_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -304,7 +392,7 @@ func (x *ServiceSummary) String() string {
 func (*ServiceSummary) ProtoMessage() {}
 
 func (x *ServiceSummary) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_query_v1_registry_proto_msgTypes[4]
+	mi := &file_conclave_query_v1_registry_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -317,7 +405,7 @@ func (x *ServiceSummary) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServiceSummary.ProtoReflect.Descriptor instead.
 func (*ServiceSummary) Descriptor() ([]byte, []int) {
-	return file_conclave_query_v1_registry_proto_rawDescGZIP(), []int{4}
+	return file_conclave_query_v1_registry_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *ServiceSummary) GetService() string {
@@ -345,18 +433,26 @@ var File_conclave_query_v1_registry_proto protoreflect.FileDescriptor
 
 const file_conclave_query_v1_registry_proto_rawDesc = "" +
 	"\n" +
-	" conclave/query/v1/registry.proto\x12\x11conclave.query.v1\x1a\x1econclave/log/v1/registry.proto\x1a\x1cconclave/query/v1/auth.proto\"\xb5\x01\n" +
+	" conclave/query/v1/registry.proto\x12\x11conclave.query.v1\x1a\x1econclave/log/v1/registry.proto\x1a\x1cconclave/query/v1/auth.proto\"\xef\x01\n" +
 	"\rListInstances\x12\x18\n" +
 	"\aservice\x18\x01 \x01(\tR\aservice\x12#\n" +
 	"\rafter_service\x18\x02 \x01(\tR\fafterService\x12\x19\n" +
 	"\bafter_id\x18\x03 \x01(\tR\aafterId\x12\x14\n" +
-	"\x05limit\x18\x04 \x01(\x05R\x05limit\x124\n" +
+	"\x05limit\x18\x04 \x01(\x05R\x05limit\x12\x0e\n" +
+	"\x02id\x18\x05 \x01(\tR\x02id\x12(\n" +
+	"\x10expired_since_ms\x18\x06 \x01(\x03R\x0eexpiredSinceMs\x124\n" +
 	"\avisible\x18\n" +
-	" \x01(\v2\x1a.conclave.query.v1.VisibleR\avisible\"~\n" +
+	" \x01(\v2\x1a.conclave.query.v1.VisibleR\avisible\"\xbc\x01\n" +
 	"\x13ListInstancesResult\x127\n" +
 	"\tinstances\x18\x01 \x03(\v2\x19.conclave.log.v1.InstanceR\tinstances\x12\x12\n" +
 	"\x04more\x18\x02 \x01(\bR\x04more\x12\x1a\n" +
-	"\brevision\x18\x03 \x01(\x03R\brevision\"\x88\x01\n" +
+	"\brevision\x18\x03 \x01(\x03R\brevision\x12<\n" +
+	"\aexpired\x18\x04 \x03(\v2\".conclave.query.v1.ExpiredInstanceR\aexpired\"Z\n" +
+	"\x0fExpiredInstance\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\tR\x02id\x12\x18\n" +
+	"\aaddress\x18\x02 \x01(\tR\aaddress\x12\x1d\n" +
+	"\n" +
+	"expired_ms\x18\x03 \x01(\x03R\texpiredMs\"\x88\x01\n" +
 	"\fListServices\x12\x16\n" +
 	"\x06prefix\x18\x01 \x01(\tR\x06prefix\x12\x14\n" +
 	"\x05after\x18\x02 \x01(\tR\x05after\x12\x14\n" +
@@ -384,26 +480,28 @@ func file_conclave_query_v1_registry_proto_rawDescGZIP() []byte {
 	return file_conclave_query_v1_registry_proto_rawDescData
 }
 
-var file_conclave_query_v1_registry_proto_msgTypes = make([]protoimpl.MessageInfo, 5)
+var file_conclave_query_v1_registry_proto_msgTypes = make([]protoimpl.MessageInfo, 6)
 var file_conclave_query_v1_registry_proto_goTypes = []any{
 	(*ListInstances)(nil),       // 0: conclave.query.v1.ListInstances
 	(*ListInstancesResult)(nil), // 1: conclave.query.v1.ListInstancesResult
-	(*ListServices)(nil),        // 2: conclave.query.v1.ListServices
-	(*ListServicesResult)(nil),  // 3: conclave.query.v1.ListServicesResult
-	(*ServiceSummary)(nil),      // 4: conclave.query.v1.ServiceSummary
-	(*Visible)(nil),             // 5: conclave.query.v1.Visible
-	(*v1.Instance)(nil),         // 6: conclave.log.v1.Instance
+	(*ExpiredInstance)(nil),     // 2: conclave.query.v1.ExpiredInstance
+	(*ListServices)(nil),        // 3: conclave.query.v1.ListServices
+	(*ListServicesResult)(nil),  // 4: conclave.query.v1.ListServicesResult
+	(*ServiceSummary)(nil),      // 5: conclave.query.v1.ServiceSummary
+	(*Visible)(nil),             // 6: conclave.query.v1.Visible
+	(*v1.Instance)(nil),         // 7: conclave.log.v1.Instance
 }
 var file_conclave_query_v1_registry_proto_depIdxs = []int32{
-	5, // 0: conclave.query.v1.ListInstances.visible:type_name -> conclave.query.v1.Visible
-	6, // 1: conclave.query.v1.ListInstancesResult.instances:type_name -> conclave.log.v1.Instance
-	5, // 2: conclave.query.v1.ListServices.visible:type_name -> conclave.query.v1.Visible
-	4, // 3: conclave.query.v1.ListServicesResult.services:type_name -> conclave.query.v1.ServiceSummary
-	4, // [4:4] is the sub-list for method output_type
-	4, // [4:4] is the sub-list for method input_type
-	4, // [4:4] is the sub-list for extension type_name
-	4, // [4:4] is the sub-list for extension extendee
-	0, // [0:4] is the sub-list for field type_name
+	6, // 0: conclave.query.v1.ListInstances.visible:type_name -> conclave.query.v1.Visible
+	7, // 1: conclave.query.v1.ListInstancesResult.instances:type_name -> conclave.log.v1.Instance
+	2, // 2: conclave.query.v1.ListInstancesResult.expired:type_name -> conclave.query.v1.ExpiredInstance
+	6, // 3: conclave.query.v1.ListServices.visible:type_name -> conclave.query.v1.Visible
+	5, // 4: conclave.query.v1.ListServicesResult.services:type_name -> conclave.query.v1.ServiceSummary
+	5, // [5:5] is the sub-list for method output_type
+	5, // [5:5] is the sub-list for method input_type
+	5, // [5:5] is the sub-list for extension type_name
+	5, // [5:5] is the sub-list for extension extendee
+	0, // [0:5] is the sub-list for field type_name
 }
 
 func init() { file_conclave_query_v1_registry_proto_init() }
@@ -418,7 +516,7 @@ func file_conclave_query_v1_registry_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_conclave_query_v1_registry_proto_rawDesc), len(file_conclave_query_v1_registry_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   5,
+			NumMessages:   6,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -36,7 +36,9 @@ type InstanceRecord struct {
 	ModRevision    int64                  `protobuf:"varint,9,opt,name=mod_revision,json=modRevision,proto3" json:"mod_revision,omitempty"`
 	// An administrator set the status. It has no effect unless the status is DRAINING.
 	// Since command format 7.
-	AdminDrain    bool `protobuf:"varint,10,opt,name=admin_drain,json=adminDrain,proto3" json:"admin_drain,omitempty"`
+	AdminDrain bool `protobuf:"varint,10,opt,name=admin_drain,json=adminDrain,proto3" json:"admin_drain,omitempty"`
+	// Empty unless the status is DOWN. Since command format 18.
+	CheckError    string `protobuf:"bytes,11,opt,name=check_error,json=checkError,proto3" json:"check_error,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -141,11 +143,18 @@ func (x *InstanceRecord) GetAdminDrain() bool {
 	return false
 }
 
+func (x *InstanceRecord) GetCheckError() string {
+	if x != nil {
+		return x.CheckError
+	}
+	return ""
+}
+
 var File_conclave_storage_v1_registry_proto protoreflect.FileDescriptor
 
 const file_conclave_storage_v1_registry_proto_rawDesc = "" +
 	"\n" +
-	"\"conclave/storage/v1/registry.proto\x12\x13conclave.storage.v1\x1a\x1econclave/log/v1/registry.proto\x1a\x1bconclave/log/v1/types.proto\"\xce\x03\n" +
+	"\"conclave/storage/v1/registry.proto\x12\x13conclave.storage.v1\x1a\x1econclave/log/v1/registry.proto\x1a\x1bconclave/log/v1/types.proto\"\xef\x03\n" +
 	"\x0eInstanceRecord\x12\x18\n" +
 	"\aaddress\x18\x01 \x01(\tR\aaddress\x12M\n" +
 	"\bmetadata\x18\x02 \x03(\v21.conclave.storage.v1.InstanceRecord.MetadataEntryR\bmetadata\x12\x16\n" +
@@ -158,7 +167,9 @@ const file_conclave_storage_v1_registry_proto_rawDesc = "" +
 	"\fmod_revision\x18\t \x01(\x03R\vmodRevision\x12\x1f\n" +
 	"\vadmin_drain\x18\n" +
 	" \x01(\bR\n" +
-	"adminDrain\x1a;\n" +
+	"adminDrain\x12\x1f\n" +
+	"\vcheck_error\x18\v \x01(\tR\n" +
+	"checkError\x1a;\n" +
 	"\rMetadataEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01B\xde\x01\n" +

@@ -33,6 +33,7 @@ func (m *InstanceRecord) CloneVT() *InstanceRecord {
 	r.CreateRevision = m.CreateRevision
 	r.ModRevision = m.ModRevision
 	r.AdminDrain = m.AdminDrain
+	r.CheckError = m.CheckError
 	if rhs := m.Metadata; rhs != nil {
 		tmpContainer := make(map[string]string, len(rhs))
 		for k, v := range rhs {
@@ -87,6 +88,13 @@ func (m *InstanceRecord) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 	if m.unknownFields != nil {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
+	}
+	if len(m.CheckError) > 0 {
+		i -= len(m.CheckError)
+		copy(dAtA[i:], m.CheckError)
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(len(m.CheckError)))
+		i--
+		dAtA[i] = 0x5a
 	}
 	if m.AdminDrain {
 		i--
@@ -230,6 +238,10 @@ func (m *InstanceRecord) SizeVT() (n int) {
 	}
 	if m.AdminDrain {
 		n += 2
+	}
+	l = len(m.CheckError)
+	if l > 0 {
+		n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
 	}
 	n += len(m.unknownFields)
 	return n
@@ -454,6 +466,14 @@ func (m *InstanceRecord) UnmarshalVT(dAtA []byte) error {
 			iNdEx = next
 			v = int(value)
 			m.AdminDrain = bool(v != 0)
+		case 11:
+			next, postIndex, bad := decode.Bytes(dAtA, iNdEx, wire)
+			if bad != nil {
+				return bad
+			}
+			iNdEx = next
+			m.CheckError = string(dAtA[iNdEx:postIndex])
+			iNdEx = postIndex
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

@@ -1995,6 +1995,31 @@ public final class Wire {
       };
     }
   }
+  public static final class ExpiredInstance extends Message {
+    public String id = "";
+    public ExpiredInstance id(String v) { id = v; return this; }
+    public String address = "";
+    public ExpiredInstance address(String v) { address = v; return this; }
+    public Duration usableFor = null;
+    public ExpiredInstance usableFor(Duration v) { usableFor = v; return this; }
+    void writeFields(JsonGenerator g) throws IOException {
+      if (!id.isEmpty()) { g.writeFieldName("id"); g.writeString(id); }
+      if (!address.isEmpty()) { g.writeFieldName("address"); g.writeString(address); }
+      if (usableFor != null) { g.writeFieldName("usableFor"); Json.writeDuration(g, usableFor); }
+    }
+    public static ExpiredInstance read(JsonParser p) throws IOException {
+      var m = new ExpiredInstance();
+      for (Json.beginObject(p); Json.nextField(p); ) {
+        switch (p.currentName()) {
+          case "id" -> m.id = Json.readString(p);
+          case "address" -> m.address = Json.readString(p);
+          case "usableFor" -> m.usableFor = Json.readDuration(p);
+          default -> p.skipChildren();
+        }
+      }
+      return m;
+    }
+  }
   public static final class ExtendClaimRequest extends Request<ExtendClaimResponse> {
     private static final Method METHOD = new Method("QueueService/ExtendClaim", true, true, false);
     public Method method() { return METHOD; }
@@ -2879,6 +2904,8 @@ public final class Wire {
     public Instance createRevision(long v) { createRevision = v; return this; }
     public long modRevision = 0;
     public Instance modRevision(long v) { modRevision = v; return this; }
+    public String checkError = "";
+    public Instance checkError(String v) { checkError = v; return this; }
     void writeFields(JsonGenerator g) throws IOException {
       if (!service.isEmpty()) { g.writeFieldName("service"); g.writeString(service); }
       if (!id.isEmpty()) { g.writeFieldName("id"); g.writeString(id); }
@@ -2891,6 +2918,7 @@ public final class Wire {
       if (card != null) { g.writeFieldName("card"); card.write(g); }
       if (createRevision != 0) { g.writeFieldName("createRevision"); Json.writeLong(g, createRevision); }
       if (modRevision != 0) { g.writeFieldName("modRevision"); Json.writeLong(g, modRevision); }
+      if (!checkError.isEmpty()) { g.writeFieldName("checkError"); g.writeString(checkError); }
     }
     public static Instance read(JsonParser p) throws IOException {
       var m = new Instance();
@@ -2907,6 +2935,7 @@ public final class Wire {
           case "card" -> m.card = Card.read(p);
           case "createRevision" -> m.createRevision = Json.readLong(p);
           case "modRevision" -> m.modRevision = Json.readLong(p);
+          case "checkError" -> m.checkError = Json.readString(p);
           default -> p.skipChildren();
         }
       }
@@ -6202,6 +6231,8 @@ public final class Wire {
     public UpdateInstanceRequest metadata(Map<String, String> v) { metadata = v; return this; }
     public long createRevision = 0;
     public UpdateInstanceRequest createRevision(long v) { createRevision = v; return this; }
+    public String checkError = "";
+    public UpdateInstanceRequest checkError(String v) { checkError = v; return this; }
     void writeFields(JsonGenerator g) throws IOException {
       if (!namespace.isEmpty()) { g.writeFieldName("namespace"); g.writeString(namespace); }
       if (requestId != null) { g.writeFieldName("requestId"); requestId.write(g); }
@@ -6212,6 +6243,7 @@ public final class Wire {
       if (weight != null) { g.writeFieldName("weight"); g.writeNumber(weight); }
       if (!metadata.isEmpty()) { g.writeFieldName("metadata"); Json.writeMap(g, metadata); }
       if (createRevision != 0) { g.writeFieldName("createRevision"); Json.writeLong(g, createRevision); }
+      if (!checkError.isEmpty()) { g.writeFieldName("checkError"); g.writeString(checkError); }
     }
     public static UpdateInstanceRequest read(JsonParser p) throws IOException {
       var m = new UpdateInstanceRequest();
@@ -6226,6 +6258,7 @@ public final class Wire {
           case "weight" -> m.weight = (int) Json.readLong(p);
           case "metadata" -> m.metadata = Json.readMap(p);
           case "createRevision" -> m.createRevision = Json.readLong(p);
+          case "checkError" -> m.checkError = Json.readString(p);
           default -> p.skipChildren();
         }
       }
@@ -6355,9 +6388,12 @@ public final class Wire {
     WatchInstancesResponse response(JsonParser p) throws IOException { return WatchInstancesResponse.read(p); }
     public String service = "";
     public WatchInstancesRequest service(String v) { service = v; return this; }
+    public String id = "";
+    public WatchInstancesRequest id(String v) { id = v; return this; }
     void writeFields(JsonGenerator g) throws IOException {
       if (!namespace.isEmpty()) { g.writeFieldName("namespace"); g.writeString(namespace); }
       if (!service.isEmpty()) { g.writeFieldName("service"); g.writeString(service); }
+      if (!id.isEmpty()) { g.writeFieldName("id"); g.writeString(id); }
     }
     public static WatchInstancesRequest read(JsonParser p) throws IOException {
       var m = new WatchInstancesRequest();
@@ -6365,6 +6401,7 @@ public final class Wire {
         switch (p.currentName()) {
           case "namespace" -> m.namespace = Json.readString(p);
           case "service" -> m.service = Json.readString(p);
+          case "id" -> m.id = Json.readString(p);
           default -> p.skipChildren();
         }
       }
@@ -6378,10 +6415,13 @@ public final class Wire {
     public WatchInstancesResponse snapshot(boolean v) { snapshot = v; return this; }
     public List<InstanceChange> changes = List.of();
     public WatchInstancesResponse changes(List<InstanceChange> v) { changes = v; return this; }
+    public List<ExpiredInstance> expired = List.of();
+    public WatchInstancesResponse expired(List<ExpiredInstance> v) { expired = v; return this; }
     void writeFields(JsonGenerator g) throws IOException {
       if (revision != 0) { g.writeFieldName("revision"); Json.writeLong(g, revision); }
       if (snapshot != false) { g.writeFieldName("snapshot"); g.writeBoolean(snapshot); }
       if (!changes.isEmpty()) { g.writeFieldName("changes"); g.writeStartArray(); for (var v : changes) v.write(g); g.writeEndArray(); }
+      if (!expired.isEmpty()) { g.writeFieldName("expired"); g.writeStartArray(); for (var v : expired) v.write(g); g.writeEndArray(); }
     }
     public static WatchInstancesResponse read(JsonParser p) throws IOException {
       var m = new WatchInstancesResponse();
@@ -6390,6 +6430,7 @@ public final class Wire {
           case "revision" -> m.revision = Json.readLong(p);
           case "snapshot" -> m.snapshot = p.getBooleanValue();
           case "changes" -> { m.changes = new ArrayList<>(); for (Json.beginArray(p); Json.nextItem(p); ) m.changes.add(InstanceChange.read(p)); }
+          case "expired" -> { m.expired = new ArrayList<>(); for (Json.beginArray(p); Json.nextItem(p); ) m.expired.add(ExpiredInstance.read(p)); }
           default -> p.skipChildren();
         }
       }
