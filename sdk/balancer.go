@@ -3,28 +3,29 @@ package conclave
 import (
 	"context"
 	"errors"
-	"math/rand/v2"
+	"maps"
 	"slices"
 	"sync"
 	"time"
 
-	"github.com/conclavehq/conclave/internal/api/usable"
-	"github.com/conclavehq/conclave/internal/pause"
+	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
+	"github.com/conclavehq/conclave/sdk/internal/balance"
 	"github.com/conclavehq/conclave/sdk/internal/call"
 )
 
 // ErrNoInstance means that a service has no usable instance.
 var ErrNoInstance = errors.New("conclave: no instance of the service is serving")
 
-// avoidFor is how long an unreachable instance is used only if there is no other one.
-const avoidFor = 5 * time.Second
-
-// maxDraws is how many random instances are tried before all of them are examined.
-const maxDraws = 16
-
 // Balancer distributes calls over the serving instances of a service, by weight. It watches the
 // service until the client is closed. Set its fields before the first call.
+//
+// While no instance is usable, it keeps using those whose sessions only expired: each for five minutes, or until
+// a connection to it fails.
 type Balancer struct {
+	// Zone, if set, gets all calls while one of its instances is usable and responds.
+	Zone string
+	// Where limits the calls to the instances whose metadata has these entries.
+	Where map[string]string
 	// ConnectTimeout limits the first attempt to connect to an instance. If no instance
 	// connects in time, the limit doubles, at most four times. The default is 1 s.
 	ConnectTimeout time.Duration
@@ -38,18 +39,15 @@ type Balancer struct {
 	known   chan struct{} // closed when there is a first list or error
 
 	mu        sync.Mutex // protects the following
-	instances instancePool
-	err       error                // why there has been no list yet
-	avoided   map[string]time.Time // until when, by address
+	instances *balance.Pool
+	listed    bool
+	err       error // why there has been no list yet
 	conns     map[*instanceConn]struct{}
 }
 
 // Balancer returns a load balancer for a service. Reuse it, because each one opens a watch.
 func (c *Client) Balancer(service string) *Balancer {
-	return &Balancer{
-		client: c, service: service, known: make(chan struct{}),
-		avoided: make(map[string]time.Time), conns: make(map[*instanceConn]struct{}),
-	}
+	return &Balancer{client: c, service: service, known: make(chan struct{}), conns: make(map[*instanceConn]struct{})}
 }
 
 // Pick returns a serving instance or, failing that, one with a warning. It skips the given IDs, and
@@ -60,7 +58,8 @@ func (b *Balancer) Pick(ctx context.Context, except ...string) (Instance, error)
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	return b.choose(func(i *Instance) bool { return !slices.Contains(except, i.ID) })
+	i, err := b.choose(func(i *conclavev1.Instance) bool { return !slices.Contains(except, i.GetId()) })
+	return instanceFrom(i), err
 }
 
 // ready waits for the first list of instances.
@@ -79,90 +78,60 @@ func (b *Balancer) ready(ctx context.Context) error {
 	}
 }
 
-// choose returns one of the best eligible instances, at random by weight. b.mu is held.
-func (b *Balancer) choose(eligible func(*Instance) bool) (Instance, error) {
-	if b.err != nil {
-		return Instance{}, b.err
+// choose returns one of the best eligible instances. b.mu is held.
+func (b *Balancer) choose(eligible func(*conclavev1.Instance) bool) (*conclavev1.Instance, error) {
+	if !b.listed {
+		return nil, b.err
 	}
-	now := time.Now()
-	for range maxDraws {
-		if i := b.instances.draw(); i != nil && eligible(i) && !now.Before(b.avoided[i.Address]) {
-			return *i, nil
-		}
+	if i := b.instances.Choose(time.Now(), eligible); i != nil {
+		return i, nil
 	}
-	var (
-		chosen *Instance
-		best   usable.Rank
-		total  int
-	)
-	for n := range b.instances.all {
-		i := &b.instances.all[n]
-		rank := usable.RankOf(i.Status, i.Weight)
-		if rank == usable.Never || !eligible(i) {
-			continue
-		}
-		if !now.Before(b.avoided[i.Address]) {
-			rank += usable.Preferred // above all that are avoided
-		}
-		if rank > best {
-			best, total = rank, 0
-		}
-		if rank == best {
-			if total += i.Weight; rand.IntN(total) < i.Weight {
-				chosen = i
-			}
-		}
-	}
-	if chosen == nil {
-		return Instance{}, ErrNoInstance
-	}
-	return *chosen, nil
+	return nil, ErrNoInstance
 }
-
-// isUsable reports whether an instance may get new traffic.
-func isUsable(i *Instance) bool { return usable.RankOf(i.Status, i.Weight) != usable.Never }
 
 // follow keeps the list current. While it cannot, the last list stays in use.
 func (b *Balancer) follow() {
-	ctx, first := b.client.calls.Ctx, sync.OnceFunc(func() { close(b.known) })
-	listed := false
-	for failures := (call.Backoff{}); ctx.Err() == nil; pause.For(ctx, failures.Next(0)) {
-		for update, err := range b.client.WatchInstanceChanges(ctx, b.service) {
-			if ctx.Err() != nil {
-				return
-			}
-			b.mu.Lock()
-			if err == nil {
-				b.apply(update)
-			} else if !listed {
-				b.err = err // such as a missing permission
-			}
-			b.mu.Unlock()
-			first()
-			if err != nil {
-				b.client.calls.Log.Warn("the list of a service's instances is stale", "service", b.service, "error", err)
-				break
-			}
-			listed = true
-			failures.Reset()
-		}
-	}
+	source, first := b.client.source(b.service), sync.OnceFunc(func() { close(b.known) })
+	b.locked(func() {
+		b.instances = balance.NewPool(balance.Filter{Zone: b.Zone, Where: maps.Clone(b.Where)}, source.OnFallback)
+	})
+	source.Follow(b.client.calls.Ctx, func(res *conclavev1.WatchInstancesResponse) {
+		b.locked(func() { b.apply(res) })
+		first()
+	}, func(err error) { // such as a missing permission
+		b.locked(func() { b.err = withOp(err, "watch instances of service %q", b.service) })
+		first()
+	})
 }
 
-// apply takes the changes of an update. b.mu is held.
-func (b *Balancer) apply(update InstancesUpdate) {
-	b.instances.apply(update)
-	b.err = nil
-	if update.Snapshot {
-		clear(b.avoided)
-	}
-	for _, change := range update.Changes {
-		delete(b.avoided, change.Instance.Address) // it may have been restarted
-	}
-	if len(b.conns) > 0 {
-		conditions := conditionsOf(&b.instances, update.Changes)
+func (b *Balancer) locked(do func()) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	do()
+}
+
+// apply takes the changes of a response. b.mu is held.
+func (b *Balancer) apply(res *conclavev1.WatchInstancesResponse) {
+	b.instances.Apply(res, time.Now())
+	if b.listed = true; len(b.conns) > 0 {
+		conditions := conditionsOf(b.instances, res.GetChanges())
 		for conn := range b.conns {
 			conn.setCondition(conditions)
 		}
 	}
+}
+
+func init() {
+	balance.SourceOf = func(c any, service string) balance.Source { return c.(*Client).source(service) }
+}
+
+// source returns a service for a balancer.
+func (c *Client) source(service string) balance.Source {
+	return balance.Source{Calls: c.calls, Service: service, Namespace: c.namespaceAddress, OnFallback: func() {
+		c.calls.Warnings.Warn("conclave: a service has no usable instance; using those whose sessions have expired", "service", service)
+		go func() {
+			_, end := c.observe(context.Background(), Operation{Type: OperationServiceLost, Name: service})
+			end(EndedLost, ErrNoInstance)
+		}()
+	}}
 }

@@ -5,10 +5,13 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
+	"net"
 	"net/http/httptrace"
 	"slices"
 	"sync"
 	"time"
+
+	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
 )
 
 const (
@@ -60,7 +63,7 @@ func (b *Balancer) try(ctx context.Context, attempt func(address string, limit c
 		result, err := attempt(address, connectLimit{timeout, round == connectRounds})
 		switch {
 		case err == nil:
-			b.reached(address)
+			b.locked(func() { b.instances.Connected(address) })
 			return nil
 		case result == attemptFinal || pastDeadline(ctx):
 			return err
@@ -89,27 +92,35 @@ func pastDeadline(ctx context.Context) bool {
 func (b *Balancer) nextAddress(except []string) (string, error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	i, err := b.choose(func(i *Instance) bool { return i.Address != "" && !slices.Contains(except, i.Address) })
-	if _, ok := b.avoided[i.Address]; ok {
-		b.avoided[i.Address] = time.Now().Add(avoidFor) // only this call finds out whether it is back
+	i, err := b.choose(func(i *conclavev1.Instance) bool {
+		return i.GetAddress() != "" && !slices.Contains(except, i.GetAddress())
+	})
+	if err == nil {
+		b.instances.Connecting(i.GetAddress(), time.Now())
 	}
-	return i.Address, err
+	return i.GetAddress(), err
 }
 
-func (b *Balancer) reached(address string) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	delete(b.avoided, address)
+// request records a request to an address, and returns the function that records its result.
+func (b *Balancer) request(ctx context.Context, address string) (end func(error)) {
+	began := time.Now()
+	b.locked(func() { b.instances.Sent(address, began) })
+	return func(err error) {
+		b.mu.Lock()
+		defer b.mu.Unlock()
+		if err == nil {
+			b.instances.Responded(address, time.Since(began))
+		} else if failure, ok := errors.AsType[net.Error](err); !pastDeadline(ctx) && (!ok || !failure.Timeout()) {
+			b.instances.Withdraw(address)
+		}
+	}
 }
 
 func (b *Balancer) avoid(address string, cause error) {
 	b.mu.Lock()
-	_, known := b.avoided[address]
-	if _, listed := b.instances.conditionAt(address); listed {
-		b.avoided[address] = time.Now().Add(avoidFor)
-	}
+	first := b.instances.Failed(address, time.Now())
 	b.mu.Unlock()
-	if !known {
+	if first {
 		b.client.calls.Log.Warn("an instance is unreachable; trying the others", "service", b.service, "address", address, "error", cause)
 	}
 }

@@ -9,6 +9,9 @@ import (
 	"regexp"
 	"sync"
 	"time"
+
+	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
+	"github.com/conclavehq/conclave/sdk/internal/balance"
 )
 
 const defaultDrainTimeout = 30 * time.Second
@@ -20,7 +23,7 @@ const defaultDrainTimeout = 30 * time.Second
 // then moves to another instance with the next request. With other protocols, including TLS and
 // HTTP/2, requests cannot be told apart, so Write fails and the pool has to dial again: at once if
 // the instance is down, and otherwise after DrainTimeout. For HTTP, prefer Transport, which chooses
-// an instance for each request.
+// an instance for each request, and notices one that stops responding.
 //
 // An instance whose session expired may only have lost its connection to Conclave. It counts as
 // having left only while another instance is usable.
@@ -62,7 +65,7 @@ const (
 
 // conditions is what an update says about the instances of a service.
 type conditions struct {
-	listed *instancePool
+	listed *balance.Pool
 	// removed has the addresses of the instances that the update removes on purpose.
 	removed map[string]bool
 	// missing applies to any other instance. It may be healthy, so its connections are given up
@@ -70,28 +73,30 @@ type conditions struct {
 	missing condition
 }
 
-func conditionsOf(listed *instancePool, changes []InstanceChange) conditions {
+func conditionsOf(listed *balance.Pool, changes []*conclavev1.InstanceChange) conditions {
 	all := conditions{listed: listed, removed: make(map[string]bool), missing: conditionUsable}
 	for _, change := range changes {
-		if change.Removed && change.Cause != "session expired" {
-			all.removed[change.Instance.Address] = true
+		if change.GetRemoved() && change.GetCause() != "session expired" {
+			all.removed[change.GetInstance().GetAddress()] = true
 		}
 	}
-	if listed.hasUsable() {
+	if listed.HasListed() {
 		all.missing = conditionLeaving
 	}
 	return all
 }
 
-// conditionOf returns the condition of a listed instance.
-func conditionOf(i *Instance) condition {
+// at returns the condition of an address. If no instance has it, listed is false and the condition
+// is conditionLeaving.
+func (all conditions) at(address string) (_ condition, listed bool) {
+	listed, usable, down := all.listed.At(address)
 	switch {
-	case isUsable(i):
-		return conditionUsable
-	case i.Status == InstanceDown:
-		return conditionFailed
+	case usable:
+		return conditionUsable, listed
+	case down:
+		return conditionFailed, listed
 	}
-	return conditionLeaving
+	return conditionLeaving, listed
 }
 
 // requestLine matches the start of an HTTP/1 request.
@@ -133,7 +138,7 @@ func (c *instanceConn) attach(conn net.Conn, address string) {
 	if unused != nil {
 		_ = unused.Close() // it is idle
 	}
-	c.setCondition(conditionsOf(&b.instances, nil)) // it may have changed while dialing
+	c.setCondition(conditionsOf(b.instances, nil)) // it may have changed while dialing
 }
 
 func (c *instanceConn) setCondition(all conditions) {
@@ -142,7 +147,7 @@ func (c *instanceConn) setCondition(all conditions) {
 	if c.condition == conditionUsable {
 		c.since = time.Now()
 	}
-	if now, listed := all.listed.conditionAt(c.address); listed || all.removed[c.address] {
+	if now, listed := all.at(c.address); listed || all.removed[c.address] {
 		c.condition, c.missing = now, false
 	} else if c.missing || c.condition == conditionUsable {
 		c.condition, c.missing = all.missing, true

@@ -23,6 +23,7 @@ const maxArrivals = 3
 // A request goes to the next instance if there is no connection within ConnectTimeout, so that
 // nothing was sent. If the connection fails before a response arrives, only a request that
 // net/http considers idempotent is sent again, at most twice, which includes the resends of base.
+// An instance that stops responding gets a few more requests, and then one now and then.
 //
 // With https, the certificate must be valid for the host of the URL or for the instance's address.
 // Set ServerName in base's TLSClientConfig to accept only one name. The host of the URL applies only
@@ -43,6 +44,8 @@ type balanced struct {
 func (t *balanced) RoundTrip(req *http.Request) (res *http.Response, err error) {
 	call := &balancedCall{req: req, body: req.Body}
 	err = t.balancer.try(req.Context(), func(address string, limit connectLimit) (result outcome, err error) {
+		end := t.balancer.request(req.Context(), address)
+		defer func() { end(err) }()
 		var handshakes []error
 		for _, transport := range t.names.transports(req.URL, address) {
 			if res, result, err = call.send(transport, address, limit); err == nil {

@@ -9,10 +9,13 @@ import (
 	"net"
 	"net/http"
 	"runtime/debug"
+	"slices"
 	"sync"
 	"time"
 
 	"github.com/conclavehq/conclave/internal/pause"
+	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
+	"github.com/conclavehq/conclave/sdk/internal/jobs"
 )
 
 // Check is a health check of an instance. It returns nil if the instance can serve.
@@ -36,7 +39,7 @@ func CheckHTTPS(url string, config *tls.Config) Check {
 		}
 		defer func() { _ = res.Body.Close() }()
 		if res.StatusCode >= http.StatusBadRequest {
-			return fmt.Errorf("%s returned %s", url, res.Status)
+			return fmt.Errorf("%s returned %s", req.URL.Redacted(), res.Status)
 		}
 		return nil
 	}
@@ -79,7 +82,8 @@ var errCheckTimeout = errors.New("the check has not returned within its timeout"
 // KeepChecked runs a check at an interval while the instance is registered, and sets its status:
 // InstanceServing after a success, InstanceDown after two failures in a row or one timeout. That also
 // corrects a status that another client set, except InstanceDraining. Register the instance as
-// InstanceStarting, so that it gets no traffic before the first success.
+// InstanceStarting, so that it gets no traffic before the first success. While it is down,
+// all who may read the service see the check's last error.
 //
 // A check fails if it panics. The interval is also its timeout; it is not called again until
 // it has returned. An interval of 0 or less means 5 s.
@@ -112,10 +116,14 @@ func (r *Registration) KeepChecked(every time.Duration, check Check) {
 // reportHealth sets the status that follows from the checks, unless the instance drains.
 func (r *Registration) reportHealth(ctx context.Context) error {
 	status, failure := r.health.status()
-	// The known status may lag by a renewal interval. That is too long only for a failing instance.
-	if status == 0 || status == InstanceServing && !overridden(r.Instance().Status, status) {
+	if status == 0 {
 		return nil
 	}
+	// The known status may lag by a renewal interval. A keeper's updates carry the latest error that often.
+	if !overridden(r.Instance().Status, status) && (failure == nil || r.keeper != nil || time.Since(r.reported) < r.session.TTL()/3) {
+		return nil
+	}
+	r.reported = time.Now()
 	if err := r.update(ctx); err != nil {
 		return err
 	}
@@ -130,6 +138,18 @@ func (r *Registration) reportHealth(ctx context.Context) error {
 		log.Info("an instance is serving: its health check succeeds")
 	}
 	return r.update(ctx, SetStatus(status))
+}
+
+// sendUpdate adds the error of a failing health check to an update. A node that rejects it still gets the rest.
+func (r *Registration) sendUpdate(ctx context.Context, own Instance, s *Session, opts []UpdateOption) (Instance, error) {
+	if _, failure := r.health.status(); failure != nil {
+		report := updateOptionFunc(func(req *conclavev1.UpdateInstanceRequest) { req.CheckError = jobs.Clip(failure.Error()) })
+		now, err := r.client.updateInstance(ctx, own.Service, own.ID, s.id, append(slices.Clip(opts), report))
+		if !errors.Is(err, ErrInvalid) {
+			return now, err
+		}
+	}
+	return r.client.updateInstance(ctx, own.Service, own.ID, s.id, opts)
 }
 
 // overridden reports whether the status from the checks replaces the current one.

@@ -26,7 +26,7 @@ type Operation struct {
 	Type OperationType
 	// Kind is "lock", "semaphore", "locks", "term", "barrier" or "partitions" for waits, blocks and their losses.
 	Kind string
-	// Name is that of the lock, election, barrier, group or queue. For several locks, it is that of the first.
+	// Name is that of the lock, election, barrier, group, queue or service. For several locks, it is that of the first.
 	Name string
 	// Token points to the fencing token of a block, a term or a job. For a wait, it points to 0 until the lock is
 	// granted, so read it at the end. It is nil for other operations, and for partitions, which have one token each.
@@ -50,6 +50,8 @@ const (
 	OperationBlockLost   OperationType = "conclave.block.lost"
 	OperationJobLost     OperationType = "conclave.job.lost"
 	OperationSessionLost OperationType = "conclave.session.lost"
+	// OperationServiceLost means that a balancer has begun to use expired instances.
+	OperationServiceLost OperationType = "conclave.service.lost"
 )
 
 // Outcome is how an operation has ended.

@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/conclavehq/conclave/internal/pause"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
@@ -27,6 +28,7 @@ type Registration struct {
 
 	// updating admits one update at a time, so that a health check cannot overwrite a drain.
 	updating chan struct{}
+	reported time.Time // when a health check has last caused one; protected by updating
 
 	mu       sync.Mutex // protects the following
 	session  *Session   // changes only if there is a keeper
@@ -143,7 +145,7 @@ func (r *Registration) update(ctx context.Context, opts ...UpdateOption) error {
 	} else if r.superseded() {
 		return withOp(&Error{Reason: "INSTANCE_NOT_FOUND", Message: registeredAgain}, "update %s of service %q", own.ID, own.Service)
 	}
-	now, err := r.client.updateInstance(ctx, own.Service, own.ID, s.id, opts)
+	now, err := r.sendUpdate(ctx, own, s, opts)
 	if err != nil {
 		return err
 	}
@@ -184,7 +186,7 @@ func (r *Registration) Deregister(ctx context.Context) error {
 func (r *Registration) watch() {
 	own := r.Instance()
 	open := func() *conclavev1.WatchInstancesRequest {
-		return &conclavev1.WatchInstancesRequest{Namespace: r.client.namespaceAddress(), Service: own.Service}
+		return &conclavev1.WatchInstancesRequest{Namespace: r.client.namespaceAddress(), Service: own.Service, Id: own.ID}
 	}
 	for failures := (call.Backoff{}); r.ctx.Err() == nil; pause.For(r.ctx, failures.Next(0)) {
 		err := call.Follow(r.ctx, r.client.calls, (*call.Streams).WatchInstances, open, func(res *conclavev1.WatchInstancesResponse) bool {

@@ -13,7 +13,8 @@ func TestAddressNeedsPort(t *testing.T) {
 		"": false, "10.0.0.1": false, "::1": false, "web-1:": false, "web-1:0": false, "web-1:65536": false,
 		"http://10.0.0.1": false, "unix:///run/web.sock": false, "unix:web.sock": false, "unix:80": false,
 	} {
-		got := rank(conclave.Instance{Address: address, Status: conclave.InstanceServing, Weight: 1}) != usable.Never
+		filter, _ := filterOf("")
+		got := (&watcher{filter: filter}).rank(conclave.Instance{Address: address, Status: conclave.InstanceServing, Weight: 1}) != usable.Never
 		if got != want {
 			t.Errorf("%q is usable: %t, want %t", address, got, want)
 		}

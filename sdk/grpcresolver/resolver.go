@@ -3,45 +3,42 @@
 //
 //	conn, err := grpc.NewClient("conclave:///web", grpc.WithResolvers(grpcresolver.New(client)), credentials)
 //
-// Calls go round robin to the serving instances or, if there are none, to those with a warning. A weight
-// of 0 excludes an instance; other weights are ignored. While the cluster is unreachable, the last list
-// stays in use.
+// Calls go to the instances as with conclave.Balancer. The target conclave:///web?zone=eu-1&where=version=2 sets its
+// Zone and an entry of its Where. While the cluster is unreachable, the last list stays in use.
 package grpcresolver
 
 import (
 	"context"
 	"fmt"
 	"net"
+	"net/url"
 	"strconv"
 	"strings"
 	"time"
 
+	"google.golang.org/grpc/attributes"
 	"google.golang.org/grpc/grpclog"
 	"google.golang.org/grpc/resolver"
-	"google.golang.org/grpc/serviceconfig"
 
 	"github.com/conclavehq/conclave/internal/api/usable"
 	"github.com/conclavehq/conclave/internal/pause"
 	conclave "github.com/conclavehq/conclave/sdk"
+	"github.com/conclavehq/conclave/sdk/internal/balance"
 )
 
 // Scheme is the scheme of the targets.
 const Scheme = "conclave"
 
-const (
-	// roundRobin replaces gRPC's default policy, which uses only one address.
-	roundRobin = `{"loadBalancingConfig": [{"round_robin": {}}]}`
-	// retryPause is the pause after a watch has failed, such as for lack of a permission.
-	retryPause = time.Second
-)
+// retryPause is the pause after a watch has failed, such as for lack of a permission.
+const retryPause = time.Second
 
 var logger = grpclog.Component("conclave")
 
 // New returns a resolver for the services in the client's namespace. The client needs read permission for
 // them, and must stay open as long as the connections.
 //
-// The resolver supplies a service config that selects round_robin. To use your own, dial with
-// grpc.WithDisableServiceConfig and grpc.WithDefaultServiceConfig.
+// The resolver supplies a service config that selects its own policy, which uses no proxy. To use another one, dial with
+// grpc.WithDisableServiceConfig and grpc.WithDefaultServiceConfig. It then gets the addresses of the best listed instances.
 func New(client *conclave.Client) resolver.Builder { return builder{client} }
 
 type builder struct{ client *conclave.Client }
@@ -52,21 +49,50 @@ func (b builder) Build(target resolver.Target, conn resolver.ClientConn, options
 	if target.URL.Host != "" || target.Endpoint() == "" {
 		return nil, fmt.Errorf("conclave: the target %q is not of the form %s:///SERVICE, with three slashes", target.URL.String(), Scheme)
 	}
-	ctx, cancel := context.WithCancel(context.Background())
-	w := &watcher{client: b.client, service: target.Endpoint(), conn: conn, cancel: cancel, done: make(chan struct{})}
-	if !options.DisableServiceConfig {
-		w.config = conn.ParseServiceConfig(roundRobin)
+	filter, err := filterOf(target.URL.RawQuery)
+	if err != nil {
+		return nil, fmt.Errorf("conclave: the target %q is invalid: %w", target.URL.String(), err)
 	}
+	if !options.DisableServiceConfig {
+		own := &service{source: balance.SourceOf(b.client, target.Endpoint()), filter: filter}
+		return delegated{}, conn.UpdateState(resolver.State{ServiceConfig: conn.ParseServiceConfig(policyConfig), Attributes: attributes.New(serviceKey{}, own)})
+	}
+	ctx, cancel := context.WithCancel(context.Background())
+	w := &watcher{client: b.client, service: target.Endpoint(), filter: filter, conn: conn, cancel: cancel, done: make(chan struct{})}
 	go w.run(ctx)
 	return w, nil
 }
 
-// watcher passes the instances of a service to a connection.
+// filterOf parses the query of a target.
+func filterOf(query string) (balance.Filter, error) {
+	values, err := url.ParseQuery(query)
+	filter := balance.Filter{Zone: values.Get("zone"), Where: make(map[string]string), Callable: isTCP}
+	for _, entry := range values["where"] {
+		name, value, found := strings.Cut(entry, "=")
+		if filter.Where[name] = value; !found {
+			err = fmt.Errorf("where=%s is not of the form where=NAME=VALUE", entry)
+		}
+	}
+	for name := range values {
+		if name != "zone" && name != "where" {
+			err = fmt.Errorf("%q is neither zone nor where", name)
+		}
+	}
+	return filter, err
+}
+
+// delegated is a resolver that leaves the watch to the policy.
+type delegated struct{}
+
+func (delegated) ResolveNow(resolver.ResolveNowOptions) {}
+func (delegated) Close()                                {}
+
+// watcher passes the instances of a service to the application's policy.
 type watcher struct {
 	client  *conclave.Client
 	service string
 	conn    resolver.ClientConn
-	config  *serviceconfig.ParseResult
+	filter  balance.Filter
 	cancel  context.CancelFunc
 	done    chan struct{}
 }
@@ -100,9 +126,9 @@ func (w *watcher) run(ctx context.Context) {
 }
 
 func (w *watcher) update(instances []conclave.Instance) {
-	state := resolver.State{ServiceConfig: w.config}
+	var state resolver.State
 	seen := make(map[string]bool)
-	for _, i := range usable.Best(instances, rank) {
+	for _, i := range usable.Best(instances, w.rank) {
 		if !seen[i.Address] {
 			seen[i.Address] = true
 			state.Addresses = append(state.Addresses, resolver.Address{Addr: i.Address})
@@ -114,11 +140,8 @@ func (w *watcher) update(instances []conclave.Instance) {
 	}
 }
 
-func rank(i conclave.Instance) usable.Rank {
-	if !isTCP(i.Address) {
-		return usable.Never
-	}
-	return usable.RankOf(i.Status, i.Weight)
+func (w *watcher) rank(i conclave.Instance) usable.Rank {
+	return w.filter.Rank(usable.RankOf(i.Status, i.Weight), i.Address, i.Zone, i.Metadata)
 }
 
 // isTCP reports whether an address is HOST:PORT. gRPC would dial unix:NAME as a socket on the caller's host.

@@ -47,7 +47,7 @@ func Observer(traces trace.TracerProvider, metrics metric.MeterProvider) conclav
 	for _, name := range []conclave.OperationType{conclave.OperationLockWait, conclave.OperationBlock, conclave.OperationTerm, conclave.OperationJob, conclave.OperationJobSend} {
 		o.times[name] = histogram(string(name))
 	}
-	for _, name := range []conclave.OperationType{conclave.OperationBlockLost, conclave.OperationJobLost, conclave.OperationSessionLost} {
+	for _, name := range []conclave.OperationType{conclave.OperationBlockLost, conclave.OperationJobLost, conclave.OperationSessionLost, conclave.OperationServiceLost} {
 		counter, err := meter.Int64Counter(string(name))
 		report(err)
 		o.losses[name] = counter
@@ -149,7 +149,7 @@ func labelsOf(op conclave.Operation) []attribute.KeyValue {
 	switch op.Type {
 	case conclave.OperationJob, conclave.OperationJobSend, conclave.OperationJobLost:
 		return []attribute.KeyValue{attribute.String("queue", op.Name)}
-	case conclave.OperationTerm:
+	case conclave.OperationTerm, conclave.OperationServiceLost:
 		return []attribute.KeyValue{attribute.String("name", op.Name)}
 	case conclave.OperationSessionLost:
 		return nil

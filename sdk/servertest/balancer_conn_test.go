@@ -75,13 +75,16 @@ func TestConnectionAfterExpiredSession(t *testing.T) {
 	}
 
 	lost.Detach()
-	awaitUnused(t, patient)
-	awaitUnused(t, hasty)
-	if err := errors.Join(echoed(kept, "ping"), echoed(dropped, "ping")); err != nil {
+	for update, err := range c.WatchInstances(t.Context(), "web") {
+		if testkit.Must(t, err); len(update.Instances) == 0 {
+			break
+		}
+	}
+	if err := errors.Join(echoed(kept, "ping"), echoed(dropped, "ping"), echoed(dialThrough(t, hasty), "ping")); err != nil {
 		t.Fatalf("without any instance: %v", err)
 	}
 	other := register(t, s, conclave.Instance{ID: "2", Address: refusing})
-	await()
+	await("1")
 	if err := echoed(kept, "ping"); err != nil {
 		t.Errorf("within DrainTimeout: %v", err)
 	}

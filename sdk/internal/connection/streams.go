@@ -16,8 +16,8 @@ func openStream[Res, Req procedures.Message](ctx context.Context, s *Services, p
 }
 
 // ObserveElection follows an election.
-func (s *Services) ObserveElection(ctx context.Context, req *conclavev1.ObserveElectionRequest) (wire.Stream[*conclavev1.ObserveElectionResponse], error) {
-	return openStream[*conclavev1.ObserveElectionResponse](ctx, s, conclavev1connect.ElectionServiceObserveElectionProcedure, req)
+func (s *Services) ObserveElection(ctx context.Context, req *conclavev1.ObserveElectionRequest) (*Quiet[*conclavev1.ObserveElectionResponse], error) {
+	return openQuiet[*conclavev1.ObserveElectionResponse](ctx, s, conclavev1connect.ElectionServiceObserveElectionProcedure, req)
 }
 
 // WatchLease follows the losses of a session.
@@ -26,8 +26,8 @@ func (s *Services) WatchLease(ctx context.Context, req *conclavev1.WatchLeaseReq
 }
 
 // WatchInstances follows a service.
-func (s *Services) WatchInstances(ctx context.Context, req *conclavev1.WatchInstancesRequest) (wire.Stream[*conclavev1.WatchInstancesResponse], error) {
-	return openStream[*conclavev1.WatchInstancesResponse](ctx, s, conclavev1connect.RegistryServiceWatchInstancesProcedure, req)
+func (s *Services) WatchInstances(ctx context.Context, req *conclavev1.WatchInstancesRequest) (*Quiet[*conclavev1.WatchInstancesResponse], error) {
+	return openQuiet[*conclavev1.WatchInstancesResponse](ctx, s, conclavev1connect.RegistryServiceWatchInstancesProcedure, req)
 }
 
 // Watch follows keys.

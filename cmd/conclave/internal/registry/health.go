@@ -1,11 +1,13 @@
 package registry
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"net"
 	"net/url"
 	"os"
+	"slices"
 	"strings"
 	"sync"
 	"syscall"
@@ -32,8 +34,8 @@ type trafficFlags struct {
 
 func (f *trafficFlags) define(cmd *cobra.Command) {
 	set := cmd.Flags()
-	set.StringVar(&f.check, "check", "", `health check: "tcp" to connect to ADDRESS, or an http or https URL`)
-	set.StringVar(&f.cacert, "check-cacert", "", "CA file that verifies an https --check (default: the system's CAs)")
+	set.StringVar(&f.check, "check", "", `health check: "tcp" to connect to ADDRESS, an http or https URL, or grpc[s]://HOST:PORT[/SERVICE]`)
+	set.StringVar(&f.cacert, "check-cacert", "", "CA file that verifies an https or grpcs --check (default: the system's CAs)")
 	set.StringVar(&f.command, "check-command", "", "health check: a shell command that exits with 0 while the instance is healthy")
 	set.DurationVar(&f.every, "check-every", time.Second, "interval and timeout of the health check")
 	set.DurationVar(&f.drain, "drain", time.Second, "time to drain the instance before forwarding a stop signal")
@@ -46,13 +48,14 @@ func (f *trafficFlags) read(a *cli.App, cmd *cobra.Command, instance conclave.In
 		return nil, nil, err
 	}
 	given := cmd.Flags().Changed
+	scheme, _, _ := strings.Cut(strings.ToLower(f.check), "://")
 	switch {
 	case given("check-command") && strings.TrimSpace(f.command) == "":
 		return nil, nil, cli.UsageErrorf("--check-command is empty: set it to a shell command")
 	case f.check == "" && (given("check") || given("check-every") && f.command == ""):
 		return nil, nil, cli.UsageErrorf(`--check is missing or empty: set it to "tcp" or a URL, or use --check-command`)
-	case given("check-cacert") && !strings.HasPrefix(strings.ToLower(f.check), "https://"):
-		return nil, nil, cli.UsageErrorf("--check-cacert requires an https URL in --check")
+	case given("check-cacert") && scheme != "https" && scheme != "grpcs":
+		return nil, nil, cli.UsageErrorf("--check-cacert requires an https URL in --check, or a grpcs one")
 	case f.every <= 0:
 		return nil, nil, cli.UsageErrorf("--check-every %s: must be more than 0", f.every)
 	}
@@ -72,18 +75,25 @@ func (f *trafficFlags) read(a *cli.App, cmd *cobra.Command, instance conclave.In
 
 // networkCheck returns the check of --check.
 func (f *trafficFlags) networkCheck(address string) (conclave.Check, error) {
-	switch u, err := url.Parse(f.check); {
+	u, err := url.Parse(f.check)
+	switch {
 	case f.check == "tcp":
 		if _, _, err := net.SplitHostPort(address); err != nil {
 			return nil, cli.UsageErrorf("--check tcp: ADDRESS must be HOST:PORT, not %q", address)
 		}
 		return conclave.CheckTCP(address), nil
-	case err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https":
+	case err != nil || u.Host == "" || !slices.Contains([]string{"http", "https", "grpc", "grpcs"}, u.Scheme):
 		return nil, cli.UsageErrorf(`--check %q: must be "tcp" or a URL such as http://%s/healthz; for a command, use --check-command`, f.check, address)
 	}
 	config, err := secure.ForClient(secure.Files{CA: f.cacert}, secure.Files{CA: "--check-cacert"})
 	if err != nil {
 		return nil, cli.AsUsage(err)
+	}
+	switch service := strings.TrimPrefix(u.Path, "/"); u.Scheme {
+	case "grpc":
+		return conclave.CheckGRPC(u.Host, service, nil), nil
+	case "grpcs":
+		return conclave.CheckGRPC(u.Host, service, cmp.Or(config, secure.Default())), nil
 	}
 	return conclave.CheckHTTPS(f.check, config), nil
 }

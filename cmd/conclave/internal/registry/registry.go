@@ -88,6 +88,7 @@ If another session holds the instance ID, for example that of a process that jus
 this waits up to --wait for that session to expire.`,
 		Example: `  conclave service register web 10.0.0.7:80 --zone eu-1 --meta version=1.2 -- ./web
   conclave service register web 10.0.0.7:80 --check http://10.0.0.7/healthz -- ./web
+  conclave service register api 10.0.0.8:9000 --check grpc://10.0.0.8:9000 -- ./api
   conclave service register db 10.0.0.9:5432 --id db-1 --weight 2 --check tcp
   conclave service register db 10.0.0.9:5432 --check-command 'pg_isready -q' -- postgres`,
 		Args:              cli.ArgsWithCommand("SERVICE", "ADDRESS"),

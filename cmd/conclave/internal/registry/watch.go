@@ -3,6 +3,7 @@ package registry
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -51,6 +52,8 @@ func watchService(ctx context.Context, a *cli.App, service string, count int) er
 			return cli.StreamInterrupted(count)
 		case err != nil:
 			return err
+		case seen > 0 && update.Snapshot && slices.EqualFunc(known, update.Instances, isUnchanged):
+			continue // an idle stream was opened again
 		}
 		if err := printInstances(a, known, update); err != nil {
 			return err
@@ -61,6 +64,11 @@ func watchService(ctx context.Context, a *cli.App, service string, count int) er
 		}
 	}
 	return nil
+}
+
+// isUnchanged compares two states. A recreated cluster repeats revisions, but not leases.
+func isUnchanged(a, b conclave.Instance) bool {
+	return a.Service == b.Service && a.ID == b.ID && a.Modified == b.Modified && a.Lease == b.Lease
 }
 
 // vanished returns the removals that a snapshot implies: those during a reconnect.
@@ -130,23 +138,24 @@ type serviceJSON struct {
 }
 
 type instanceJSON struct {
-	Service  string            `json:"service"`
-	ID       string            `json:"id"`
-	Address  string            `json:"address"`
-	Status   string            `json:"status"`
-	Weight   int               `json:"weight"`
-	Zone     string            `json:"zone,omitempty"`
-	Metadata map[string]string `json:"metadata,omitempty"`
-	Lease    conclave.LeaseID  `json:"lease_id"`
-	Owner    *output.Card      `json:"owner,omitempty"`
-	Created  conclave.Revision `json:"create_revision"`
-	Modified conclave.Revision `json:"mod_revision"`
+	Service    string            `json:"service"`
+	ID         string            `json:"id"`
+	Address    string            `json:"address"`
+	Status     string            `json:"status"`
+	Weight     int               `json:"weight"`
+	Zone       string            `json:"zone,omitempty"`
+	Metadata   map[string]string `json:"metadata,omitempty"`
+	Lease      conclave.LeaseID  `json:"lease_id"`
+	Owner      *output.Card      `json:"owner,omitempty"`
+	Created    conclave.Revision `json:"create_revision"`
+	Modified   conclave.Revision `json:"mod_revision"`
+	CheckError string            `json:"check_error,omitempty"`
 }
 
 func instanceView(i conclave.Instance) instanceJSON {
 	return instanceJSON{
 		i.Service, i.ID, i.Address, i.Status.String(), i.Weight, i.Zone, i.Metadata,
-		i.Lease, output.NewCard(&i.Card), i.Created, i.Modified,
+		i.Lease, output.NewCard(&i.Card), i.Created, i.Modified, i.CheckError,
 	}
 }
 
