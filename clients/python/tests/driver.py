@@ -30,14 +30,13 @@ operations = {}
 
 
 @cache
-def http_client(service, direct):
+def http_client(service, direct, zone, where):
     import httpx
 
     from conclave.httpx import Transport
 
-    return httpx.Client(
-        transport=httpx.HTTPTransport() if direct else Transport(client.balancer(service)), timeout=15
-    )
+    balancer = client.balancer(service, zone=zone, where=dict([where.split("=")] if where else []))
+    return httpx.Client(transport=httpx.HTTPTransport() if direct else Transport(balancer), timeout=15)
 
 
 def spawn(target):
@@ -231,7 +230,8 @@ class Operation(Request):
         self.release = client.register(self.name, self.value, **self.register_options()).close
 
     def do_request(self):
-        web, host = http_client(self.name, self.fields.get("direct")), self.name
+        options = self.fields.get("direct"), self.fields.get("zone", ""), self.fields.get("where")
+        web, host = http_client(self.name, *options), self.name
         if self.fields.get("direct"):
             host = client.balancer(self.name).pick().address
         return {"value": web.request(self.value, f"http://{host}{self.key}").raise_for_status().text}

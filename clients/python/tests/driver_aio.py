@@ -23,12 +23,13 @@ operations = {}
 
 
 @cache
-def http_client(service, direct):
+def http_client(service, direct, zone, where):
     import httpx
 
     from conclave.httpx import AsyncTransport
 
-    transport = httpx.AsyncHTTPTransport() if direct else AsyncTransport(client.balancer(service))
+    balancer = client.balancer(service, zone=zone, where=dict([where.split("=")] if where else []))
+    transport = httpx.AsyncHTTPTransport() if direct else AsyncTransport(balancer)
     return httpx.AsyncClient(transport=transport, timeout=15)
 
 
@@ -209,7 +210,8 @@ class Operation(Request):
         await self.hold_open(client.register(self.name, self.value, **self.register_options()))
 
     async def do_request(self):
-        web, host = http_client(self.name, self.fields.get("direct")), self.name
+        options = self.fields.get("direct"), self.fields.get("zone", ""), self.fields.get("where")
+        web, host = http_client(self.name, *options), self.name
         if self.fields.get("direct"):
             host = (await client.balancer(self.name).pick()).address
         return {"value": (await web.request(self.value, f"http://{host}{self.key}")).raise_for_status().text}

@@ -140,7 +140,7 @@ def test_balancer_follows_weights(client):
         balancer.pick()
     client.register("web", "a:1", id="light")
     client.register("web", "a:2", id="heavy", weight=9)
-    until(lambda: len(balancer._listing.usable) == 2)
+    until(lambda: balancer._pool.listed == 2)
     assert 800 < sum(balancer.pick().id == "heavy" for _ in range(1000)) < 970
     assert client.balancer("web") is balancer and balancer.pick(exclude=["heavy"]).id == "light"
 
@@ -165,7 +165,8 @@ def test_transport_limits_arrivals_and_blames_no_instance_for_the_caller(
         client.register("web", f"a:{port}")
     with pytest.raises(error):
         httpx.Client(transport=Transport(balancer, httpx.MockTransport(fail))).request(method, "http://web")
-    assert (len(set(seen)), len(seen), len(balancer._avoided)) == (arrivals, arrivals, avoided)
+    suspended = sum(peer.avoided_until is not None for peer in balancer._pool._peers.values())
+    assert (len(set(seen)), len(seen), suspended) == (arrivals, arrivals, avoided)
 
 
 def test_watch_keeps_its_lists_sorted_and_separate(client):

@@ -122,7 +122,7 @@ class Client:
         self._caller = Caller(self._core, check_seconds("timeout", timeout, 0.001))
         self._pool = Pool(self._core)
         self._registrations = Pool(self._core)  # separate, so that revoking an instance loses no lock
-        self._balancers: dict[str, Balancer] = {}
+        self._balancers: dict[object, Balancer] = {}
 
     def with_timeout(self, timeout: Seconds) -> Self:
         """Returns a view of this client with another request timeout. Closing either closes both."""
@@ -385,9 +385,17 @@ class Client:
         await registration._start(probe, every)
         return registration
 
-    def balancer(self, service: str) -> Balancer:
-        """Returns the client's balancer for a service."""
-        return self._balancers.setdefault(check_name("service", service), Balancer(self._caller, service))
+    def balancer(self, service: str, *, zone: str = "", where: Mapping[str, str] | None = None) -> Balancer:
+        """Returns the client's balancer for a service.
+
+        It uses only the instances whose metadata has the entries of `where`, and prefers those in `zone`.
+        """
+        entries = dict(where or {})
+        if not all(isinstance(text, str) for text in (zone, *entries, *entries.values())):
+            raise TypeError("zone must be a string, and where a mapping of strings to strings")
+        key = check_name("service", service), zone, frozenset(entries.items())
+        found = self._balancers.get(key)
+        return found or self._balancers.setdefault(key, Balancer(self._caller, service, zone, entries))
 
     @blocking
     async def instances(self, service: str) -> list[Instance]:

@@ -43,7 +43,7 @@ class Operation:
 
     type: str
     name: str
-    """That of the lock, election, queue, barrier or group. A session has none."""
+    """That of the lock, election, queue, barrier, group or service. A session has none."""
     kind: str = ""
     job: ObservedJob | None = None
     headers: dict[str, str] = field(default_factory=dict)

@@ -24,6 +24,7 @@ _COUNTED = {
     "conclave.block.lost": "Lost locks, terms, rounds and partitions",
     "conclave.job.lost": "Claims that were lost while their handlers ran",
     "conclave.session.lost": "Lost sessions",
+    "conclave.service.lost": "Times that a balancer began to use expired instances",
 }
 _BUCKETS = (0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10, 30, 60, 300, 1800, 3600)
 _SPAN_KINDS = {"conclave.job": trace.SpanKind.CONSUMER, "conclave.job.send": trace.SpanKind.PRODUCER}
@@ -35,7 +36,7 @@ def _attributes(operation: Operation) -> dict[str, str]:
     attributes = {"kind": operation.kind} if operation.kind else {}
     if operation.type.startswith("conclave.job"):
         attributes["queue"] = operation.name
-    elif operation.type == "conclave.term":
+    elif operation.type in ("conclave.term", "conclave.service.lost"):
         attributes["name"] = operation.name
     return attributes
 

@@ -1,60 +1,40 @@
 """The choice of an instance for each request."""
 
 import os
-from collections.abc import Callable, Collection
-from functools import cached_property
-from itertools import accumulate
+import threading
+from collections.abc import Callable, Collection, Mapping
 from typing import Literal
 
+from .. import api
+from .._observer import Operation
 from .._rpc.call import Caller
-from .._runtime.clock import Backoff, jitter, now
+from .._runtime.clock import Backoff, now
 from .._runtime.log import log
 from .._runtime.signal import Signal, raise_if_fired
 from .._runtime.steps import block, until
 from ..errors import Error, Unavailable
-from .discovery import Instance, watch_instances
+from .discovery import Instance, watch_service
+from .pool import Pool
 
-_AVOID_SECONDS = 5.0
 _CONNECT_ROUNDS = 5
 _MAX_REPLAYS = 2
 """Keeps a request that crashes its server from crashing all of them."""
-
-_RANKS = {"serving": 2, "warning": 1}
-
-
-class _Listing:
-    """One version of a service's list. Its first request indexes it, so that an update costs little."""
-
-    def __init__(self, instances: list[Instance]) -> None:
-        self.instances = instances
-
-    @cached_property
-    def usable(self) -> list[Instance]:
-        return [each for each in self.instances if each.weight and each.status in _RANKS]
-
-    @cached_property
-    def _serving(self) -> tuple[list[Instance], list[int]]:
-        serving = [each for each in self.usable if each.status == "serving"]
-        return serving, list(accumulate(each.weight for each in serving))
-
-    def draw(self) -> Instance | None:
-        """Returns a serving instance, by weight."""
-        serving, weights = self._serving
-        return jitter.choices(serving, cum_weights=weights)[0] if serving else None
 
 
 class Balancer:
     """Spreads requests over the instances of a service, by weight. See also conclave.httpx.
 
     It follows the service from its first use until the client is closed, and keeps its last list during an
-    outage.
+    outage. While no instance is usable, it keeps using those whose sessions only expired.
     """
 
-    def __init__(self, caller: Caller, service: str) -> None:
+    def __init__(self, caller: Caller, service: str, zone: str, where: Mapping[str, str]) -> None:
         self.service = service
         self._caller = caller
-        self._listing: _Listing | None = None
-        self._avoided: dict[str, float] = {}  # until when, by address
+        self._lock = threading.RLock()  # protects the next three; nothing waits or logs under it
+        self._pool = Pool(zone, where)
+        self._listed = False
+        self._falling_back = False
         self._error: Error | None = None  # why there is no list yet
         self._known: dict[int, Signal] = {}  # by process ID; fires with the first list or error
 
@@ -85,6 +65,7 @@ class Balancer:
     async def _await_list(self) -> None:
         core, own = self._caller.core, Signal()
         if (known := self._known.setdefault(os.getpid(), own)) is own:
+            self._lock, self._pool = threading.RLock(), self._pool.inherited()
             core.tasks.spawn(self._follow(own))
         if not known.fired:
             await until((known, *core.signals()))
@@ -95,13 +76,13 @@ class Balancer:
         try:
             while not closing.fired:
                 try:
-                    with await watch_instances(self._caller, self.service, closing) as lists:
-                        while not lists._ended:
-                            while lists._items:
-                                self._apply(lists._items.popleft())
+                    with await watch_service(self._caller, self.service, closing, lambda r: [r]) as responses:
+                        while not responses._ended:
+                            while responses._items:
+                                self._apply(responses._items.popleft())
                                 known.fire()
                                 backoff.failures = 0
-                            await lists._fill()
+                            await responses._fill()
                 except Error as error:
                     self._error = error
                     known.fire()
@@ -111,27 +92,27 @@ class Balancer:
         finally:
             known.fire()
 
-    def _apply(self, instances: list[Instance]) -> None:
-        before, self._listing = self._listing, _Listing(instances)
-        if before is not None and (avoided := self._avoided.copy()):
-            # An instance that has changed may have been restarted.
-            known = {each.id: each for each in before.usable if each.address in avoided}
-            unchanged = {each.address for each in instances if each.id in known and known[each.id] == each}
-            self._avoided = {key: until for key, until in avoided.items() if key in unchanged}
+    def _apply(self, response: api.WatchInstancesResponse) -> None:
+        with self._lock:
+            self._pool.apply(response, now())
+            self._listed = True
+            if self._pool.listed:
+                self._falling_back = False
 
     def _choose(self, eligible: Callable[[Instance], bool]) -> Instance | None:
-        if (listing := self._listing) is None:
+        if not self._listed:
             raise Unavailable(f"cannot list service {self.service!r}: {self._error}") from self._error
-        ranked, time = dict[tuple[bool, int], list[Instance]](), now()
-        if (drawn := listing.draw()) and eligible(drawn) and self._avoided.get(drawn.address, time) <= time:
-            return drawn
-        for each in filter(eligible, listing.usable):
-            reachable = self._avoided.get(each.address, time) <= time
-            ranked.setdefault((reachable, _RANKS[each.status]), []).append(each)
-        if not ranked:
-            return None
-        best = ranked[max(ranked)]
-        return jitter.choices(best, [each.weight for each in best])[0]
+        with self._lock:
+            instance = self._pool.choose(now(), eligible)
+            if instance is None or self._pool.listed or self._falling_back:
+                return instance
+            self._falling_back = True
+        log.warning(
+            "service %r has no usable instance; using those whose sessions have expired", self.service
+        )
+        loss = Operation("conclave.service.lost", self.service, outcome="lost", error=self._no_instance())
+        self._caller.core.telemetry.report(loss)
+        return instance
 
     def __repr__(self) -> str:
         return f"<Balancer {self.service!r}>"
@@ -152,7 +133,7 @@ class Attempts:
         self._replays = _MAX_REPLAYS if idempotent else 0
         self._round = 1
         self._tried: dict[str, Failure] = {}
-        self._address = ""
+        self._address, self._sent = "", 0.0
         self._error: Exception | None = None
 
     def next_address(self) -> str:
@@ -164,22 +145,30 @@ class Attempts:
                 raise self._error or balancer._no_instance()
             self._round, self.connect_timeout = self._round + 1, min(2 * self.connect_timeout, left)
             self._tried = {address: kind for address, kind in self._tried.items() if kind != "slow"}
-        self._address = found.address
-        if found.address in balancer._avoided:  # only this request finds out whether it is back
-            balancer._avoided[found.address] = now() + _AVOID_SECONDS
+        self._address, self._sent = found.address, now()
+        with balancer._lock:
+            balancer._pool.sent(self._address, self._sent)
         return found.address
 
     def succeeded(self) -> None:
-        self._balancer._avoided.pop(self._address, None)
+        with self._balancer._lock:
+            self._balancer._pool.responded(self._address, now() - self._sent)
+
+    def withdraw(self) -> None:
+        """Records a failure that says nothing about the instance."""
+        with self._balancer._lock:
+            self._balancer._pool.withdraw(self._address)
 
     def failed(self, kind: Failure, error: Exception) -> None:
         """Raises the error unless another instance may be tried."""
         if kind == "sent":
             if self._replays == 0:
+                self.withdraw()
                 raise error
             self._replays -= 1
         self._tried[self._address], self._error = kind, error
         balancer = self._balancer
-        if self._address not in balancer._avoided:
+        with balancer._lock:
+            first = balancer._pool.failed(self._address, now())
+        if first:
             log.warning("%s of service %r is unreachable: %r", self._address, balancer.service, error)
-        balancer._avoided[self._address] = now() + _AVOID_SECONDS

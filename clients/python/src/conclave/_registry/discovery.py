@@ -1,16 +1,18 @@
 """Service discovery."""
 
 from bisect import bisect_left
-from collections.abc import Iterator
+from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass
 from operator import attrgetter
-from typing import Literal, cast, get_args
+from typing import Literal, TypeVar, cast, get_args
 
 from .. import api
 from .._rpc.call import Caller
 from .._rpc.stream import REOPEN_IDLE, Feed, Stream
 from .._runtime.signal import Signal
 from ..errors import InvalidArgument
+
+T = TypeVar("T")
 
 Status = Literal["starting", "serving", "warning", "draining", "down"]
 
@@ -83,5 +85,11 @@ def _change(instances: list[Instance], change: api.InstanceChange) -> bool:
 
 
 async def watch_instances(caller: Caller, service: str, stop: Signal) -> Stream[list[Instance]]:
+    return await watch_service(caller, service, stop, _View().apply)
+
+
+async def watch_service(
+    caller: Caller, service: str, stop: Signal, convert: Callable[[api.WatchInstancesResponse], Iterable[T]]
+) -> Stream[T]:
     feed = Feed(caller.core, api.WATCH_INSTANCES, lambda: {"service": service}, idle=REOPEN_IDLE)
-    return await Stream(feed, _View().apply, stop)._fill(caller.deadline())
+    return await Stream(feed, convert, stop)._fill(caller.deadline())

@@ -32,6 +32,7 @@ _DRAIN_TIMEOUT = 3.0
 _REJECTED_PAUSE = 30.0
 # How many sessions of failed attempts are remembered as possible owners of the instance.
 _MAX_FAILED = 8
+_MAX_PROBLEM = 1024
 _SESSION_GONE = ("LEASE_NOT_FOUND", "SESSION_LOST", "NOT_OWNER")
 
 _Registering = Call[api.RegisterInstanceRequest, api.RegisterInstanceResponse]
@@ -65,6 +66,7 @@ class Registration(Block):
         self._use: Use | None = None  # until the first registration
         self._standby: Use | None = None  # while it waits for the ID
         self._background = background
+        self._problem = ""  # of the health check, while that says "down"
 
     async def _start(self, check: Callable[[], object] | None, every: float) -> None:
         if not self._background:
@@ -196,6 +198,7 @@ class Registration(Block):
         return {"service": self._instance["service"], "id": self._instance["id"], "leaseId": lease_id}
 
     async def _report_health(self, status: Status, problem: str) -> None:
+        self._problem = problem[:_MAX_PROBLEM].encode(errors="replace").decode()
         try:
             async with self._exclusively():
                 if self.instance.status in (status, "draining"):
@@ -215,6 +218,11 @@ class Registration(Block):
 
     async def _update(self, lease: Lease, change: api.UpdateInstanceRequest) -> None:
         request: api.UpdateInstanceRequest = {**change, **self._address(lease.id)}
+        if problem := self._problem:
+            with suppress(InvalidArgument):  # a node that rejects the error still gets the rest
+                reported = await self._caller(api.UPDATE_INSTANCE, request | {"checkError": problem})
+                self._instance = reported["instance"]
+                return
         self._instance = (await self._caller(api.UPDATE_INSTANCE, request))["instance"]
 
     async def _register(self) -> Use:
@@ -225,6 +233,7 @@ class Registration(Block):
         lease = use.lease
         instance: api.Instance = self._instance | {"leaseId": lease.id, "card": self._caller.core.card}
         instance |= {"createRevision": 0, "modRevision": 0}
+        instance.pop("checkError", None)
         if not instance.get("weight"):
             instance["status"] = "INSTANCE_STATUS_STARTING"  # a registration would turn the weight 0 into 1
         request = api.RegisterInstanceRequest(instance=instance, formerLeaseIds=list(self._former))

@@ -315,9 +315,12 @@ class Client(Bridge[_client.Client]):
 
         return Opening(start)
 
-    def balancer(self, service: str) -> Balancer:
-        """Returns the client's balancer for a service."""
-        return Balancer(self._core, self._sync.balancer(service))
+    def balancer(self, service: str, *, zone: str = "", where: Mapping[str, str] | None = None) -> Balancer:
+        """Returns the client's balancer for a service.
+
+        It uses only the instances whose metadata has the entries of `where`, and prefers those in `zone`.
+        """
+        return Balancer(self._core, self._sync.balancer(service, zone=zone, where=where))
 
     def watch_instances(self, service: str) -> Stream[list[Instance]]:
         """Yields the instances of a service now, and again after each change."""
