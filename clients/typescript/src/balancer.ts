@@ -1,8 +1,9 @@
 import { isIP } from "node:net";
 import { Readable } from "node:stream";
-import { followInstances, type Instance, toInstance } from "./discovery.js";
+import { followService, type Instance, toInstance } from "./discovery.js";
 import { createError, messageOf, share } from "./errors.js";
-import { type Instance as InstanceMessage, InstanceStatus } from "./gen/conclave/v1/registry_pb.js";
+import type { Instance as InstanceMessage } from "./gen/conclave/v1/registry_pb.js";
+import type { InstancePool } from "./instance-pool.js";
 import { checkOptions, knownOptions } from "./options.js";
 import type { Rpc } from "./rpc/rpc.js";
 import { pause, type Signal, settles } from "./util/abort.js";
@@ -10,11 +11,15 @@ import { checkSignal, defined } from "./util/arguments.js";
 import { inBackground } from "./util/background.js";
 import { Backoff } from "./util/backoff.js";
 
-const avoidMs = 5000;
 /** Keeps a request that crashes its server from crashing all of them. */
 const maxReplays = 2;
-/** How many draws may hit an instance that is skipped, before all are examined. */
-const maxDraws = 8;
+
+export interface BalancerOptions {
+  /** It gets all requests while one of its instances is usable and responds. */
+  zone?: string;
+  /** Only the instances whose metadata has these entries get requests. */
+  where?: Record<string, string>;
+}
 
 export interface PickOptions {
   /** The IDs of instances to skip. */
@@ -24,22 +29,22 @@ export interface PickOptions {
 
 /**
  * Spreads requests over the instances of a service, by weight. It follows the service from its first use until the
- * client is closed, and keeps its last list during an outage.
+ * client is closed, and keeps its last list during an outage. While no instance is usable, it keeps using those whose
+ * sessions only expired.
  */
 export class Balancer {
   readonly service: string;
   readonly #rpc: Rpc;
-  #usable: InstanceMessage[] | undefined;
-  /** Made at the first draw after a change. */
-  #weights: Weights | undefined;
-  /** Until when each unreachable address is avoided. */
-  readonly #avoided = new Map<string, number>();
+  readonly #pool: InstancePool;
+  #listed = false;
+  #fallingBack = false;
   /** Resolves with the first list or error. */
   #known: Promise<void> | undefined;
   #error: unknown;
 
-  constructor(rpc: Rpc, service: string) {
+  constructor(rpc: Rpc, service: string, pool: InstancePool) {
     this.service = service;
+    this.#pool = pool;
     this.#rpc = rpc;
   }
 
@@ -81,15 +86,17 @@ export class Balancer {
         this.#avoid(address, "the address is not HOST:PORT");
         continue;
       }
-      if (this.#avoided.has(address)) this.#avoid(address, ""); // only this request finds out whether it is back
+      const began = performance.now();
+      this.#pool.sent(address, began);
       try {
         const response = await fetch(target, init);
-        this.#avoided.delete(address);
+        this.#pool.responded(address, performance.now() - began);
         return response;
       } catch (error) {
+        if (init.signal?.aborted) throw error;
+        this.#pool.withdraw(address);
         const { message, cause } = Object(error);
-        if (message !== "fetch failed" || init.signal?.aborted) throw error;
-        if (sourceFailed || !isFaultOf(new URL(target), cause)) throw error;
+        if (message !== "fetch failed" || sourceFailed || !isFaultOf(new URL(target), cause)) throw error;
         this.#avoid(address, cause?.message || cause?.code || message);
         // After a redirect, the connection that failed may not be the first.
         const unsent = init.redirect !== "follow" && failedToConnect(cause);
@@ -105,10 +112,10 @@ export class Balancer {
 
   async #awaitList(signal: Signal | undefined): Promise<void> {
     this.#known ??= new Promise((resolve) => void inBackground(() => this.#follow(resolve)));
-    if (!this.#usable) await settles(this.#known, this.#rpc.timeoutMs, { signal });
+    if (!this.#listed) await settles(this.#known, this.#rpc.timeoutMs, { signal });
     signal?.throwIfAborted();
     this.#rpc.closing.throwIfAborted();
-    if (this.#usable) return;
+    if (this.#listed) return;
     throw this.#error ?? createError("UNAVAILABLE", `cannot list service "${this.service}": no node has responded`);
   }
 
@@ -117,8 +124,10 @@ export class Balancer {
     const { closing: signal, log } = this.#rpc;
     for (const backoff = new Backoff(); !signal.aborted; await pause(backoff.next(), { signal })) {
       try {
-        for await (const instances of followInstances(this.#rpc, this.service, undefined)) {
-          this.#apply(instances);
+        for await (const { message } of followService(this.#rpc, this.service, undefined)) {
+          this.#pool.apply(message, performance.now());
+          this.#listed = true;
+          if (this.#pool.hasListed) this.#fallingBack = false;
           known();
           backoff.reset();
         }
@@ -131,73 +140,19 @@ export class Balancer {
     known();
   }
 
-  #apply(instances: readonly InstanceMessage[]): void {
-    const before = this.#usable ?? [];
-    this.#usable = instances.filter(
-      ({ status, weight }) => weight > 0 && (status === InstanceStatus.SERVING || status === InstanceStatus.WARNING),
-    );
-    this.#weights = undefined;
-    if (this.#avoided.size === 0) return;
-    // An instance that has changed may have been restarted.
-    const state = ({ id, address, status }: InstanceMessage): string => JSON.stringify([id, address, status]);
-    const avoided = (list: InstanceMessage[]): InstanceMessage[] =>
-      list.filter(({ address }) => this.#avoided.has(address));
-    const states = new Set(avoided(before).map(state));
-    const unchanged = new Set(avoided(this.#usable).flatMap((each) => (states.has(state(each)) ? [each.address] : [])));
-    for (const address of this.#avoided.keys()) if (!unchanged.has(address)) this.#avoided.delete(address);
-  }
-
-  /** Draws one of the best eligible instances. A reachable one is better than any that is avoided. */
   #choose(eligible: (instance: InstanceMessage) => boolean): InstanceMessage | undefined {
-    const now = performance.now();
-    const reachable = ({ address }: InstanceMessage): boolean => (this.#avoided.get(address) ?? now) <= now;
-    this.#weights ??= new Weights(this.#usable ?? []);
-    for (let draws = 0; draws < maxDraws; draws++) {
-      const drawn = this.#weights.draw();
-      if (drawn && eligible(drawn) && reachable(drawn)) return drawn;
+    const instance = this.#pool.choose(performance.now(), eligible);
+    if (instance && !this.#pool.hasListed && !this.#fallingBack) {
+      this.#fallingBack = true;
+      this.#rpc.log.warn(`service "${this.service}" has no usable instance; using those whose sessions have expired`);
+      this.#rpc.telemetry?.lost({ type: "conclave.service.lost", name: this.service }, this.#noInstance());
     }
-    let chosen: InstanceMessage | undefined;
-    let best = 0;
-    let total = 0;
-    for (const instance of this.#usable?.filter(eligible) ?? []) {
-      const rank = (reachable(instance) ? 3 : 1) + (instance.status === InstanceStatus.SERVING ? 1 : 0);
-      if (rank < best) continue;
-      total = instance.weight + (rank === best ? total : 0);
-      best = rank;
-      if (Math.random() * total < instance.weight) chosen = instance;
-    }
-    return chosen;
+    return instance;
   }
 
   #avoid(address: string, why: string): void {
-    if (!this.#avoided.has(address))
+    if (this.#pool.failed(address, performance.now()))
       this.#rpc.log.warn(`${address} of service "${this.service}" is unreachable: ${why}`);
-    this.#avoided.set(address, performance.now() + avoidMs);
-  }
-}
-
-/** The serving instances, or without any those with a warning, and the running sum of their weights. */
-class Weights {
-  readonly #instances: InstanceMessage[];
-  readonly #sums: Float64Array;
-
-  constructor(usable: InstanceMessage[]) {
-    const serving = usable.filter(({ status }) => status === InstanceStatus.SERVING);
-    this.#instances = serving.length > 0 ? serving : usable;
-    this.#sums = new Float64Array(this.#instances.length);
-    for (const [index, { weight }] of this.#instances.entries())
-      this.#sums[index] = weight + (this.#sums[index - 1] ?? 0);
-  }
-
-  draw(): InstanceMessage | undefined {
-    const point = Math.random() * (this.#sums.at(-1) ?? 0);
-    let low = 0;
-    for (let high = this.#sums.length - 1; low < high; ) {
-      const middle = (low + high) >>> 1;
-      if ((this.#sums[middle] as number) <= point) low = middle + 1;
-      else high = middle;
-    }
-    return this.#instances[low];
   }
 }
 

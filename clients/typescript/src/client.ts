@@ -1,12 +1,13 @@
 import type { DescMethod, DescService } from "@bufbuild/protobuf";
 import { createClient } from "@connectrpc/connect";
 import type { ApiClient, ApiOptions } from "./api.js";
-import { Balancer } from "./balancer.js";
+import { Balancer, type BalancerOptions } from "./balancer.js";
 import { Barrier, type BarrierOptions } from "./barrier.js";
 import { type ClientOptions, resolveConfig } from "./config.js";
 import { Counter } from "./counter.js";
 import { type Instance, listInstances, watchInstances } from "./discovery.js";
 import { Election } from "./election.js";
+import { InstancePool } from "./instance-pool.js";
 import { defaultEnvironment } from "./isolation.js";
 import * as keys from "./keys.js";
 import { Leases } from "./lease/leases.js";
@@ -35,7 +36,7 @@ import { createApiTransport } from "./rpc/transport.js";
 import { Schedule } from "./schedule.js";
 import { Session, type SessionOptions } from "./session.js";
 import { type Transaction, type TransactionResult, txn } from "./txn.js";
-import { checkName, defined } from "./util/arguments.js";
+import { checkName, checkString, defined, invalid } from "./util/arguments.js";
 import type { Data } from "./values.js";
 import { View, type ViewOptions } from "./view.js";
 import type { ViewState } from "./view-state.js";
@@ -237,10 +238,16 @@ export class Conclave implements AsyncDisposable {
   }
 
   /** Returns the client's balancer for a service. */
-  balancer(service: string): Balancer {
-    const balancer =
-      this.#balancers.get(service) ?? new Balancer(this.#rpc, checkName("the name of a service", service));
-    this.#balancers.set(service, balancer);
+  balancer(service: string, options: BalancerOptions = {}): Balancer {
+    checkOptions("balancer", options, knownOptions.balancer);
+    const zone = checkString("zone", options.zone ?? "");
+    if (options.where !== undefined && (typeof options.where !== "object" || Symbol.iterator in Object(options.where)))
+      throw invalid("where must be a plain object");
+    const where = Object.entries(options.where ?? {}).sort();
+    for (const [name, value] of where) checkString(`where.${name}`, value);
+    const key = JSON.stringify([checkName("the name of a service", service), zone, where]);
+    const balancer = this.#balancers.get(key) ?? new Balancer(this.#rpc, service, new InstancePool(zone, where));
+    this.#balancers.set(key, balancer);
     return balancer;
   }
 

@@ -1,4 +1,9 @@
-import { type Instance as InstanceMessage, InstanceStatus, RegistryService } from "./gen/conclave/v1/registry_pb.js";
+import {
+  type Instance as InstanceMessage,
+  InstanceStatus,
+  RegistryService,
+  type WatchInstancesResponse,
+} from "./gen/conclave/v1/registry_pb.js";
 import { type CallOptions, callOptions, type Rpc } from "./rpc/rpc.js";
 import { follow } from "./rpc/stream.js";
 import { checkName, invalid } from "./util/arguments.js";
@@ -59,16 +64,24 @@ export async function* watchInstances(
   for await (const instances of followInstances(rpc, service, signal)) yield instances.map(toInstance);
 }
 
+/** Yields the responses of a service's watch, across its reconnects. */
+export function followService(
+  rpc: Rpc,
+  service: string,
+  signal: AbortSignal | undefined,
+): AsyncIterable<{ message: WatchInstancesResponse }> {
+  return follow(rpc, method.watchInstances, () => ({ service }), { signal, idleMs: 30_000 });
+}
+
 /** Yields the instances of a service by ID, now and after each change. The list changes in place. */
-export async function* followInstances(
+async function* followInstances(
   rpc: Rpc,
   service: string,
   signal: AbortSignal | undefined,
 ): AsyncGenerator<readonly InstanceMessage[], void> {
   checkName("the name of a service", service);
   let known: InstanceMessage[] | undefined;
-  const stream = follow(rpc, method.watchInstances, () => ({ service }), { signal, idleMs: 30_000 });
-  for await (const { message } of stream) {
+  for await (const { message } of followService(rpc, service, signal)) {
     const before = known;
     known = message.snapshot || !known ? [] : known;
     let changed = false;
@@ -97,6 +110,6 @@ function apply(list: InstanceMessage[], instance: InstanceMessage, removed: bool
 }
 
 /** A recreated cluster repeats revisions, but not leases. */
-function same(a: InstanceMessage, b: InstanceMessage | undefined): boolean {
+export function same(a: InstanceMessage, b: InstanceMessage | undefined): boolean {
   return a.id === b?.id && a.modRevision === b.modRevision && a.leaseId === b.leaseId;
 }

@@ -1,7 +1,7 @@
 /// <reference lib="esnext.disposable" preserve="true" />
 
 export type { ApiClient, ApiOptions } from "./api.js";
-export type { Balancer, PickOptions } from "./balancer.js";
+export type { Balancer, BalancerOptions, PickOptions } from "./balancer.js";
 export type { Barrier, BarrierOptions, EnterOptions, Round } from "./barrier.js";
 export { type ClientLockOptions, Conclave, type LocksCallback, type LocksOptions } from "./client.js";
 export type { QueueFormat } from "./codecs.js";

@@ -2,7 +2,7 @@
 export type TimedType = `conclave.${"lock.wait" | "block" | "term" | "job" | "job.send"}`;
 
 /** A loss, which ends as soon as it has started. */
-export type InstantType = `conclave.${"block" | "job" | "session"}.lost`;
+export type InstantType = `conclave.${"block" | "job" | "session" | "service"}.lost`;
 
 export type ObservedKind = "lock" | "semaphore" | "locks" | "barrier" | "partitions" | "term";
 
@@ -29,7 +29,7 @@ export interface ObservedJob {
 
 export interface ObservedOperation {
   readonly type: TimedType | InstantType;
-  /** The name of the lock, election, queue, barrier or group. It is empty for a session. */
+  /** The name of the lock, election, queue, barrier, group or service. It is empty for a session. */
   readonly name: string;
   readonly kind?: ObservedKind;
   /** The fencing token of a block, a term or a job, or at its end that of a wait. Partitions have none. */

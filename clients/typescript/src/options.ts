@@ -123,6 +123,7 @@ export const knownOptions = {
     checkCa: true,
     background: true,
   }),
+  balancer: names({ zone: true, where: true }),
   pick: names({ signal, exclude: true }),
   update: names(instance),
 } satisfies Record<string, readonly string[]>;

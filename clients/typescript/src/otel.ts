@@ -75,7 +75,7 @@ export function observer(options: OtelOptions = {}): Observer {
 /** The names of locks are left out, because there can be any number of them. */
 function attributesOf({ type, name, kind }: ObservedOperation): Attributes {
   if (type.startsWith("conclave.job")) return { queue: name };
-  return type === "conclave.term" ? { name } : kind ? { kind } : {};
+  return type === "conclave.term" || type === "conclave.service.lost" ? { name } : kind ? { kind } : {};
 }
 
 /** Those of jobs follow OpenTelemetry's conventions for messaging. */

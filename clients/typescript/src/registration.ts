@@ -4,7 +4,7 @@ import type { MessageInitShape } from "@bufbuild/protobuf";
 import { type Instance, type Status, toInstance, toStatus } from "./discovery.js";
 import { type ConclaveError, createError, hasReason, isTransient, messageOf } from "./errors.js";
 import { LeaseService } from "./gen/conclave/v1/lease_pb.js";
-import { type InstanceSchema, RegistryService } from "./gen/conclave/v1/registry_pb.js";
+import { type InstanceSchema, RegistryService, type UpdateInstanceResponse } from "./gen/conclave/v1/registry_pb.js";
 import { type Check, keepChecked, toCheck } from "./health.js";
 import { giveUp } from "./lease/acquire.js";
 import type { Lease } from "./lease/lease.js";
@@ -25,6 +25,7 @@ type InstanceInit = MessageInitShape<typeof InstanceSchema>;
 
 /** How many sessions of failed attempts are remembered as possible owners of the instance. */
 const maxFailed = 8;
+const maxProblem = 1024;
 /** How long removing an instance may take. Otherwise, it expires. */
 const removeTimeoutMs = 3000;
 
@@ -71,6 +72,8 @@ export class Registration implements AsyncDisposable {
   /** The last known state, which is registered again after an outage. */
   #instance: Instance;
   #revision = 0n;
+  /** The error of the health check, while that says `down`. */
+  #problem = "";
   /** Its use of the session of the last registration. */
   #use: Use | undefined;
   /** The use of a session that waits for another process to give up the ID. */
@@ -192,6 +195,7 @@ export class Registration implements AsyncDisposable {
 
   /** Sets the status that follows from a check, unless the instance drains. It never rejects. */
   async #reportHealth(status: Status, problem: string): Promise<void> {
+    this.#problem = problem.slice(0, maxProblem);
     if (this.#scope.aborted || this.#instance.status === status || this.#instance.status === "draining") return;
     const { log } = this.#leases.rpc;
     if (problem) log.warn(`${this.#description} is down, because its health check fails: ${problem}`);
@@ -272,7 +276,13 @@ export class Registration implements AsyncDisposable {
 
   async #update(lease: Lease, { status, weight, metadata }: InstanceUpdate, options: CallOptions): Promise<void> {
     const request = { service: this.service, id: this.id, leaseId: lease.id, weight, metadata: defined(metadata) };
-    const { instance } = await lease.call(method.updateInstance, { ...request, status: toStatus(status) }, options);
+    const send = (checkError: string): Promise<UpdateInstanceResponse> =>
+      lease.call(method.updateInstance, { ...request, status: toStatus(status), checkError }, options);
+    const problem = this.#problem;
+    const { instance } = await send(problem).catch((error) => {
+      if (problem && hasReason(error, "INVALID_ARGUMENT")) return send(""); // a node that rejects it gets the rest
+      throw error;
+    });
     if (!instance || instance.modRevision <= this.#revision) return;
     this.#revision = instance.modRevision;
     this.#instance = toInstance(instance);

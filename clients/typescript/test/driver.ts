@@ -46,6 +46,8 @@ interface Request extends BlockRequest {
   ca?: string;
   background?: boolean;
   direct?: boolean;
+  zone?: string;
+  where?: string;
   read?: boolean;
   parse?: boolean;
   delay_ms?: number;
@@ -333,8 +335,8 @@ const operations: Record<string, Operation> = {
     state.release = () => registration.close();
     return {};
   },
-  async request({ name, key, value: method, direct }) {
-    const balancer = client.balancer(name);
+  async request({ name, key, value: method, direct, zone, where }) {
+    const balancer = client.balancer(name, { zone, where: Object.fromEntries(where ? [where.split("=")] : []) });
     const response = await (direct
       ? fetch(`http://${(await balancer.pick()).address}${key}`, { method })
       : balancer.fetch(key, { method }));

@@ -3,6 +3,7 @@
 import type {
   AddOptions,
   ApiOptions,
+  BalancerOptions,
   BarrierOptions,
   BreakOptions,
   CallOptions,
@@ -93,6 +94,7 @@ interface Types {
   take: TakeOptions;
   tryTake: Omit<TakeOptions, "timeoutMs">;
   register: RegisterOptions;
+  balancer: BalancerOptions;
   pick: PickOptions;
   update: InstanceUpdate;
   stream: NonNullable<Parameters<Conclave["watchInstances"]>[1]>;
