@@ -3,8 +3,10 @@ package io.github.conclavehq.conclave;
 import io.github.conclavehq.conclave.internal.call.Rpc;
 import io.github.conclavehq.conclave.internal.error.Errors;
 import io.github.conclavehq.conclave.internal.registry.BalancedRequest;
-import io.github.conclavehq.conclave.internal.util.Backoff;
+import io.github.conclavehq.conclave.internal.registry.FollowedService;
+import io.github.conclavehq.conclave.internal.registry.InstancePool;
 import io.github.conclavehq.conclave.internal.util.Time;
+import io.github.conclavehq.conclave.internal.wire.Wire;
 import java.io.IOException;
 import java.net.http.HttpConnectTimeoutException;
 import java.net.http.HttpRequest;
@@ -13,38 +15,50 @@ import java.net.http.HttpTimeoutException;
 import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
-import java.util.Optional;
+import java.util.Objects;
 import java.util.Set;
-import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.ConcurrentHashMap;
-import java.util.concurrent.ThreadLocalRandom;
-import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.Predicate;
 import org.jspecify.annotations.Nullable;
 
 /**
  * Spreads requests over the instances of a service, by weight. It follows the service from its first use until the
- * client is closed, and keeps its last list during an outage. It is safe for concurrent use.
+ * client is closed, and keeps its last list during an outage. While no instance is usable, it keeps using those whose
+ * sessions only expired. It is safe for concurrent use.
  */
 public final class Balancer {
-    private static final double AVOID_MS = 5000;
-
-    private final Registry registry;
     private final Rpc rpc;
-    private final String service;
-    private final AtomicBoolean following = new AtomicBoolean();
-    /** Completes with the first list or error. */
-    private final CompletableFuture<@Nullable Void> known = new CompletableFuture<>();
-    /** Until when each unreachable instance is avoided. One that has changed may have been restarted. */
-    private final Map<Instance, Double> avoided = new ConcurrentHashMap<>();
+    private final Map<Key, Balancer> all;
+    private final Key key;
+    private final FollowedService followed;
 
-    private volatile @Nullable List<Instance> usable;
-    private volatile @Nullable ConclaveException failure;
+    /** Identifies a balancer among those of its client. */
+    record Key(String service, String zone, Map<String, String> where) {}
 
-    Balancer(Registry registry, Rpc rpc, String service) {
-        this.registry = registry;
+    private Balancer(Rpc rpc, Map<Key, Balancer> all, Key key) {
         this.rpc = rpc;
-        this.service = service;
+        this.all = all;
+        this.key = key;
+        followed = follow(rpc, key);
+    }
+
+    static Balancer of(Rpc rpc, Map<Key, Balancer> all, Key key) {
+        return all.computeIfAbsent(key, absent -> new Balancer(rpc, all, key));
+    }
+
+    static FollowedService follow(Rpc rpc, Key key) {
+        Runnable report = () -> Observed.start(rpc, ClientObserver.Type.SERVICE_LOST, key.service(), "")
+                .end(ClientObserver.Outcome.LOST, noInstance(key));
+        return new FollowedService(rpc, key.service(), key.zone(), key.where(), () -> rpc.log.offer(report));
+    }
+
+    /** Returns the balancer that sends all requests to a zone, while one of its instances is usable and responds. */
+    public Balancer zone(String zone) {
+        return of(rpc, all, new Key(key.service(), Objects.requireNonNull(zone), key.where()));
+    }
+
+    /** Returns the balancer that uses only the instances whose metadata has these entries. */
+    public Balancer where(Map<String, String> metadata) {
+        return of(rpc, all, new Key(key.service(), key.zone(), Map.copyOf(metadata)));
     }
 
     /**
@@ -55,7 +69,11 @@ public final class Balancer {
      */
     public Instance pick(String... excluded) {
         List<String> ids = List.of(excluded);
-        return choose(instance -> !ids.contains(instance.id())).orElseThrow(this::noInstance);
+        Wire.Instance instance = choose(each -> !ids.contains(each.id));
+        if (instance == null) {
+            throw noInstance(key);
+        }
+        return Instance.of(instance);
     }
 
     /**
@@ -70,100 +88,47 @@ public final class Balancer {
             throws IOException, InterruptedException {
         BalancedRequest<T> balanced = new BalancedRequest<>(request, handler);
         Set<String> tried = new HashSet<>();
+        InstancePool pool = followed.pool();
         for (IOException last = null; ; ) {
-            Instance instance = choose(each -> !tried.contains(each.address())).orElse(null);
+            Wire.Instance instance = choose(each -> !tried.contains(each.address));
             if (instance == null && last == null) {
-                throw noInstance();
+                throw noInstance(key);
             } else if (instance == null) {
                 throw last;
             }
-            tried.add(instance.address());
-            avoided.replace(instance, Time.ms() + AVOID_MS); // only this request finds out whether it is back
+            String address = instance.address;
+            double began = Time.ms();
+            tried.add(address);
+            pool.sent(address, began);
             try {
-                HttpResponse<T> response = balanced.send(instance.address());
-                avoided.remove(instance);
-                return response;
+                return balanced.send(address, () -> pool.responded(address, Time.ms() - began));
             } catch (IOException e) {
                 if (balanced.hasResponse()
                         || (e instanceof HttpTimeoutException && !(e instanceof HttpConnectTimeoutException))) {
                     throw e;
                 }
-                if (avoided.put(instance, Time.ms() + AVOID_MS) == null) {
-                    rpc.log.warn(instance.address() + " of " + this + " is unreachable: " + e);
-                }
+                followed.failed(address, e);
                 if (!balanced.mayBeSent()) {
                     throw e;
                 }
                 last = e;
+            } catch (RuntimeException e) {
+                pool.withdraw(address);
+                throw e;
             }
         }
     }
 
-    private ConclaveException noInstance() {
-        return Errors.of(Reason.UNAVAILABLE, "no instance of " + this + " is serving");
+    private static ConclaveException noInstance(Key key) {
+        return Errors.of(Reason.UNAVAILABLE, "no instance of service \"" + key.service() + "\" is serving");
     }
 
-    /** Draws one of the best eligible instances. A reachable one is better than any that is avoided. */
-    private Optional<Instance> choose(Predicate<Instance> eligible) {
-        List<Instance> all = awaitList();
-        double now = Time.ms();
-        Instance chosen = null;
-        int best = 0;
-        long total = 0;
-        for (Instance instance : all) {
-            boolean reachable = avoided.isEmpty() || avoided.getOrDefault(instance, now) <= now;
-            int rank = (reachable ? 3 : 1) + (instance.status() == Instance.Status.SERVING ? 1 : 0);
-            if (rank >= best && eligible.test(instance)) {
-                total = instance.weight() + (rank == best ? total : 0);
-                best = rank;
-                chosen = ThreadLocalRandom.current().nextLong(total) < instance.weight() ? instance : chosen;
-            }
-        }
-        return Optional.ofNullable(chosen);
-    }
-
-    private List<Instance> awaitList() {
-        if (usable == null) {
-            if (!following.getAndSet(true)) {
-                rpc.threads.run(this::follow);
-            }
-            rpc.closing.await(known, rpc.config.timeoutMs());
-        }
-        rpc.closing.check();
-        List<Instance> all = usable;
-        ConclaveException error = failure;
-        if (all == null) {
-            throw Errors.about(
-                    error != null ? error : Errors.of(Reason.UNAVAILABLE, "no node has listed it in time"), this);
-        }
-        return all;
-    }
-
-    private void follow() {
-        for (Backoff backoff = new Backoff(); !rpc.closing.aborted(); rpc.closing.pause(backoff.next(0))) {
-            try (Watch<List<Instance>> watch = registry.watch(service)) {
-                for (List<Instance> all : watch) {
-                    usable = all.stream().filter(Balancer::isUsable).toList();
-                    avoided.keySet().retainAll(all);
-                    known.complete(null);
-                    backoff.reset();
-                }
-            } catch (ConclaveException e) {
-                failure = e;
-                known.complete(null);
-                rpc.log.retry(
-                        backoff.failures() == 0, "the list of " + this + " is stale, retrying: " + e.getMessage());
-            }
-        }
-    }
-
-    private static boolean isUsable(Instance instance) {
-        return instance.weight() > 0
-                && (instance.status() == Instance.Status.SERVING || instance.status() == Instance.Status.WARNING);
+    private Wire.@Nullable Instance choose(Predicate<Wire.Instance> eligible) {
+        return followed.await(rpc.config.timeoutMs()).choose(Time.ms(), eligible);
     }
 
     @Override
     public String toString() {
-        return "service \"" + service + "\"";
+        return followed.toString();
     }
 }

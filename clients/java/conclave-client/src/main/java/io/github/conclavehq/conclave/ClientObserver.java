@@ -33,7 +33,7 @@ public interface ClientObserver {
     /**
      * Describes an operation.
      *
-     * @param name that of the lock, barrier, group, election or queue; empty for a session and for an outbox
+     * @param name that of the lock, barrier, group, election, queue or service; empty for a session and for an outbox
      * @param kind lock, semaphore, locks, barrier, partitions or term; empty for a job or a session
      * @param job the job of {@link Type#JOB} and {@link Type#JOB_LOST}
      * @param headers for {@link Type#JOB_SEND}, a map to which {@code start} may add the headers of the new job
@@ -89,14 +89,16 @@ public interface ClientObserver {
         /** The loss of a job whose handler has started. */
         JOB_LOST,
         /** The loss of a session. */
-        SESSION_LOST;
+        SESSION_LOST,
+        /** A balancer has begun to use expired instances. */
+        SERVICE_LOST;
 
         private final String text =
                 "conclave." + name().toLowerCase(Locale.ROOT).replace('_', '.');
 
         /** Reports whether such an operation has no duration. */
         public boolean isInstant() {
-            return this == BLOCK_LOST || this == JOB_LOST || this == SESSION_LOST;
+            return this == BLOCK_LOST || this == JOB_LOST || this == SESSION_LOST || this == SERVICE_LOST;
         }
 
         @Override

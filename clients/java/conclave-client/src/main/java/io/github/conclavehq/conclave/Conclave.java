@@ -4,6 +4,7 @@ import io.github.conclavehq.conclave.internal.call.Call;
 import io.github.conclavehq.conclave.internal.call.Caller;
 import io.github.conclavehq.conclave.internal.call.Rpc;
 import io.github.conclavehq.conclave.internal.error.Errors;
+import io.github.conclavehq.conclave.internal.registry.FollowedService;
 import io.github.conclavehq.conclave.internal.session.Lease;
 import io.github.conclavehq.conclave.internal.session.Leases;
 import io.github.conclavehq.conclave.internal.util.Args;
@@ -48,13 +49,17 @@ public final class Conclave implements AutoCloseable {
     private final LocalLocks locks;
     private final Leases leases;
     private final Caller caller;
-    private final Map<String, Balancer> balancers;
+    private final Map<Balancer.Key, Balancer> balancers;
+
+    static {
+        FollowedService.install((client, service) -> Balancer.follow(((Conclave) client).caller.rpc(), keyOf(service)));
+    }
 
     Conclave(Rpc rpc) {
         this(new LocalLocks(new Leases(rpc)), new ConcurrentHashMap<>(), rpc.config.timeoutMs());
     }
 
-    private Conclave(LocalLocks locks, Map<String, Balancer> balancers, double timeoutMs) {
+    private Conclave(LocalLocks locks, Map<Balancer.Key, Balancer> balancers, double timeoutMs) {
         this.balancers = balancers;
         this.locks = locks;
         leases = locks.leases;
@@ -270,8 +275,11 @@ public final class Conclave implements AutoCloseable {
 
     /** Returns the balancer of a service, which is always the same. */
     public Balancer balancer(String service) {
-        return balancers.computeIfAbsent(
-                Args.name("the name of a service", service), absent -> new Balancer(registry(), caller.rpc(), service));
+        return Balancer.of(caller.rpc(), balancers, keyOf(service));
+    }
+
+    private static Balancer.Key keyOf(String service) {
+        return new Balancer.Key(Args.name("the name of a service", service), "", Map.of());
     }
 
     /** Returns a counter. */

@@ -7,6 +7,7 @@ import io.github.conclavehq.conclave.internal.session.Lease;
 import io.github.conclavehq.conclave.internal.session.Leases;
 import io.github.conclavehq.conclave.internal.util.Backoff;
 import io.github.conclavehq.conclave.internal.util.Time;
+import io.github.conclavehq.conclave.internal.wire.Values;
 import io.github.conclavehq.conclave.internal.wire.Wire;
 import java.util.ArrayList;
 import java.util.List;
@@ -18,6 +19,8 @@ import org.jspecify.annotations.Nullable;
 public final class Registration extends Loop {
     /** How many sessions of failed attempts are remembered as possible owners of the instance. */
     private static final int MAX_FAILED = 8;
+
+    private static final int MAX_CHECK_ERROR_BYTES = 1024;
 
     private final Lease.Settings settings;
     private final Backoff backoff = new Backoff();
@@ -35,6 +38,9 @@ public final class Registration extends Loop {
     private @Nullable InstanceReservation standby;
     /** Whether the server may have missed a change. */
     private boolean unsent;
+
+    /** The error of the health check, while that says that the instance is down. */
+    private volatile String checkError = "";
 
     private @Nullable Throwable failure;
 
@@ -84,10 +90,12 @@ public final class Registration extends Loop {
     /** Sets the status that follows from a health check, unless the instance drains. */
     void reportHealth(boolean healthy, String problem) {
         Instance.Status status = healthy ? Instance.Status.SERVING : Instance.Status.DOWN;
+        checkError = Values.clip(problem, MAX_CHECK_ERROR_BYTES);
         turn.lock();
         try {
             if (instance.status() != status && instance.status() != Instance.Status.DRAINING) {
-                rpc.log.retry(!problem.isEmpty(), this + " is " + status + " after its health check" + problem);
+                rpc.log.retry(
+                        !healthy, this + " is " + status + " after its health check" + (healthy ? "" : ": " + problem));
                 setStatus(status);
             }
         } catch (ConclaveException e) {
@@ -101,16 +109,28 @@ public final class Registration extends Loop {
     private void update(Lease lease) {
         turn.lock();
         try {
-            Wire.UpdateInstanceRequest request = new Wire.UpdateInstanceRequest().service(instance.service());
-            request.id(instance.id()).leaseId(lease.id);
-            if (unsent) {
-                request.status(instance.toWire().status).weight(instance.weight() == 0 ? 0 : null);
+            String problem = checkError;
+            try {
+                send(lease, problem);
+            } catch (ConclaveException e) {
+                if (problem.isEmpty() || !Errors.is(e, Reason.INVALID_ARGUMENT)) {
+                    throw e;
+                }
+                send(lease, ""); // a node that rejects the error still gets the rest
             }
-            instance = Instance.of(lease.call(request, stop, rpc.config.timeoutMs()).instance);
-            unsent = false;
         } finally {
             turn.unlock();
         }
+    }
+
+    private void send(Lease lease, String problem) {
+        Wire.UpdateInstanceRequest request = new Wire.UpdateInstanceRequest().service(instance.service());
+        request.id(instance.id()).leaseId(lease.id).checkError(problem);
+        if (unsent) {
+            request.status(instance.toWire().status).weight(instance.weight() == 0 ? 0 : null);
+        }
+        instance = Instance.of(lease.call(request, stop, rpc.config.timeoutMs()).instance);
+        unsent = false;
     }
 
     void registerFirst(double timeoutMs) {

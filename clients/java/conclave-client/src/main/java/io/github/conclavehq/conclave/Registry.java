@@ -1,5 +1,7 @@
 package io.github.conclavehq.conclave;
 
+import static io.github.conclavehq.conclave.internal.registry.FollowedService.IDLE_MS;
+
 import io.github.conclavehq.conclave.internal.call.Caller;
 import io.github.conclavehq.conclave.internal.session.Leases;
 import io.github.conclavehq.conclave.internal.util.Args;
@@ -12,9 +14,6 @@ import java.util.concurrent.atomic.AtomicReference;
 
 /** Records which instances serve what, and where. */
 public final class Registry {
-    /** How long a watch trusts a stream without a message. */
-    private static final double IDLE_MS = 30_000;
-
     private static final int PAGE = 1000;
 
     private final Leases leases;

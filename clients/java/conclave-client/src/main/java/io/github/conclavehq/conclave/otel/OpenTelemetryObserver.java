@@ -139,7 +139,7 @@ public final class OpenTelemetryObserver implements ClientObserver {
         return switch (operation.type()) {
             case JOB, JOB_SEND, JOB_LOST ->
                 attributes.put("queue", operation.name()).build();
-            case TERM -> attributes.put("name", operation.name()).build();
+            case TERM, SERVICE_LOST -> attributes.put("name", operation.name()).build();
             default -> attributes.build();
         };
     }

@@ -336,7 +336,10 @@ public final class Driver {
     }
 
     private void request(Operation op) throws Exception {
-        Balancer balancer = client.balancer(op.text("name"));
+        String[] where = op.text("where").split("=");
+        Balancer balancer = client.balancer(op.text("name"))
+                .zone(op.text("zone"))
+                .where(op.has("where") ? Map.of(where[0], where[1]) : Map.of());
         String host = op.flag("direct") ? balancer.pick().address() : "service";
         HttpRequest request = HttpRequest.newBuilder(URI.create("http://" + host + op.text("key")))
                 .method(op.text("value"), HttpRequest.BodyPublishers.noBody())

@@ -26,6 +26,11 @@ class DiscoveryConfiguration {
     }
 
     @Bean
+    BalancedCalls conclaveBalancedCalls(Services services) {
+        return new BalancedCalls(services);
+    }
+
+    @Bean
     @ConditionalOnProperty(
             name = {"conclave.discovery.register", "spring.cloud.service-registry.auto-registration.enabled"},
             matchIfMissing = true)

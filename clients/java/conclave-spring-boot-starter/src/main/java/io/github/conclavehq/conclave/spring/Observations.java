@@ -68,9 +68,15 @@ final class Observations implements ClientObserver {
         }
     }
 
-    /** A loss is an event of its block or job, so the instants are not needed. */
+    /** The loss of a grant is an event of its block or job, so those instants are not needed. */
     @Override
     public Observation start(Operation operation) {
+        if (operation.type() == Type.SERVICE_LOST) {
+            io.micrometer.observation.Observation.createNotStarted(operation.type().toString(), registry.get())
+                    .lowCardinalityKeyValue("name", operation.name())
+                    .start()
+                    .stop();
+        }
         if (operation.type().isInstant() || registry.get().isNoop()) {
             return (outcome, error) -> {};
         }

@@ -1,21 +1,23 @@
 package io.github.conclavehq.conclave.spring;
 
 import io.github.conclavehq.conclave.Conclave;
-import io.github.conclavehq.conclave.Instance;
+import io.github.conclavehq.conclave.ConclaveException;
+import io.github.conclavehq.conclave.Reason;
 import io.github.conclavehq.conclave.UnavailableException;
-import io.github.conclavehq.conclave.Watch;
+import io.github.conclavehq.conclave.internal.registry.FollowedService;
+import io.github.conclavehq.conclave.internal.util.Time;
+import io.github.conclavehq.conclave.internal.wire.Wire;
 import java.time.Duration;
+import java.util.Collections;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
-import java.util.concurrent.CompletableFuture;
+import java.util.WeakHashMap;
 import java.util.concurrent.ConcurrentHashMap;
-import java.util.concurrent.ExecutionException;
-import java.util.concurrent.TimeUnit;
-import java.util.concurrent.TimeoutException;
 import org.apache.commons.logging.Log;
 import org.apache.commons.logging.LogFactory;
+import org.jspecify.annotations.Nullable;
 import org.springframework.beans.factory.DisposableBean;
 import org.springframework.cloud.client.DefaultServiceInstance;
 import org.springframework.cloud.client.ServiceInstance;
@@ -30,7 +32,8 @@ final class Services implements DiscoveryClient, DisposableBean {
     private static final int PATIENCE_SECONDS = 5;
 
     private final Conclave client;
-    private final Map<String, Followed> followed = new ConcurrentHashMap<>();
+    private final Map<String, FollowedService> followed = new ConcurrentHashMap<>();
+    private final Map<Wire.Instance, Optional<ServiceInstance>> converted = Collections.synchronizedMap(new WeakHashMap<>());
     private volatile List<String> names = List.of();
 
     Services(Conclave client) {
@@ -67,80 +70,62 @@ final class Services implements DiscoveryClient, DisposableBean {
     @Override
     public List<ServiceInstance> getInstances(String service) {
         if (followed.size() >= MAX_SERVICES && !followed.containsKey(service)) { // a gateway may pass on any name
-            return select(client.registry().instances(service));
+            try (FollowedService once = FollowedService.of(client, service)) {
+                return select(once);
+            }
         }
+        FollowedService kept = followed.computeIfAbsent(service, name -> FollowedService.of(client, name));
         try {
-            return followed.computeIfAbsent(service, Followed::new).instances.get(PATIENCE_SECONDS, TimeUnit.SECONDS);
-        } catch (InterruptedException e) {
-            Thread.currentThread().interrupt();
-            throw new IllegalStateException("interrupted while waiting for the instances of \"" + service + "\"", e);
-        } catch (ExecutionException | TimeoutException e) {
+            return select(kept);
+        } catch (ConclaveException e) {
+            if (!(e instanceof UnavailableException) && e.reason() != Reason.INTERRUPTED) { // the next call watches again
+                followed.remove(service, kept);
+                kept.close();
+            }
             throw new IllegalStateException("cannot read the instances of \"" + service + "\" from Conclave", e);
         }
     }
 
-    /** Returns the instances that are serving, or else those with a warning. */
-    private static List<ServiceInstance> select(List<Instance> all) {
-        List<Instance> weighted =
-                all.stream().filter(instance -> instance.weight() > 0).toList();
-        boolean anyServes = weighted.stream().anyMatch(instance -> instance.status() == Instance.Status.SERVING);
-        Instance.Status wanted = anyServes ? Instance.Status.SERVING : Instance.Status.WARNING;
-        return weighted.stream()
-                .filter(instance -> instance.status() == wanted)
-                .flatMap(instance -> convert(instance).stream())
+    /** Returns the instances among which the client's own balancer would choose. */
+    private List<ServiceInstance> select(FollowedService service) {
+        return service.await(PATIENCE_SECONDS * 1000.0).best(Time.ms(), instance -> converted(service, instance).isPresent()).stream()
+                .flatMap(instance -> converted(service, instance).stream())
                 .toList();
     }
 
-    private static Optional<ServiceInstance> convert(Instance instance) {
-        String address = instance.address();
+    private Optional<ServiceInstance> converted(FollowedService service, Wire.Instance instance) {
+        return converted.computeIfAbsent(instance, absent -> convert(service, instance));
+    }
+
+    private static Optional<ServiceInstance> convert(FollowedService service, Wire.Instance instance) {
+        String address = instance.address;
         if (!address.matches("[^/]+:\\d{1,5}")) {
-            LOG.warn("ignoring an instance of \"" + instance.service() + "\", whose address is not HOST:PORT");
+            LOG.warn("ignoring an instance of " + service + ", whose address is not HOST:PORT");
             return Optional.empty();
         }
-        Map<String, String> metadata = new HashMap<>(instance.metadata());
-        metadata.put("weight", String.valueOf(instance.weight())); // the names that Spring Cloud's balancer reads
-        if (!instance.zone().isEmpty()) {
-            metadata.put("zone", instance.zone());
+        Map<String, String> metadata = new HashMap<>(instance.metadata);
+        metadata.put("weight", String.valueOf(instance.weight)); // the names that Spring Cloud's balancer reads
+        if (!instance.zone.isEmpty()) {
+            metadata.put("zone", instance.zone);
         }
         int colon = address.lastIndexOf(':');
         return Optional.of(new DefaultServiceInstance(
-                instance.id(),
-                instance.service(),
+                instance.id,
+                instance.service,
                 address.substring(0, colon),
                 Integer.parseInt(address.substring(colon + 1)),
                 Boolean.parseBoolean(metadata.get(SECURE)),
                 metadata));
     }
 
-    @Override
-    public void destroy() {
-        followed.values().forEach(each -> each.watch.close());
+    /** Returns a service, if the application has asked for it. */
+    @Nullable
+    FollowedService followed(@Nullable String service) {
+        return service == null ? null : followed.get(service);
     }
 
-    private final class Followed {
-        final Watch<List<Instance>> watch;
-        volatile CompletableFuture<List<ServiceInstance>> instances = new CompletableFuture<>();
-
-        Followed(String service) {
-            watch = client.registry().watch(service);
-            Thread thread = new Thread(() -> follow(service), "conclave instances of " + service);
-            thread.setDaemon(true);
-            thread.start();
-        }
-
-        private void follow(String service) {
-            try (watch) {
-                for (List<Instance> all : watch) {
-                    List<ServiceInstance> selected = select(all);
-                    instances.complete(selected);
-                    instances = CompletableFuture.completedFuture(selected);
-                }
-            } catch (RuntimeException e) { // the next call watches again
-                LOG.error("cannot follow the instances of \"" + service + "\": " + e.getMessage());
-                instances.completeExceptionally(e);
-            } finally {
-                followed.remove(service, this);
-            }
-        }
+    @Override
+    public void destroy() {
+        followed.values().forEach(FollowedService::close);
     }
 }

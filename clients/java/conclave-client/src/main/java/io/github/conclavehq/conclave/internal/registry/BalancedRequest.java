@@ -55,7 +55,8 @@ public final class BalancedRequest<T> {
         return responded;
     }
 
-    public HttpResponse<T> send(String address) throws IOException, InterruptedException {
+    /** Makes one attempt. {@code onResponse} runs when the head of a response has arrived. */
+    public HttpResponse<T> send(String address, Runnable onResponse) throws IOException, InterruptedException {
         HttpRequest.BodyPublisher body = request.bodyPublisher().orElseGet(HttpRequest.BodyPublishers::noBody);
         HttpRequest.Builder copy = HttpRequest.newBuilder(request, (name, value) -> true)
                 .uri(at(request.uri(), address, InetAddress::getByName));
@@ -68,6 +69,7 @@ public final class BalancedRequest<T> {
                             .build(),
                     head -> {
                         responded = true;
+                        onResponse.run();
                         return handler.apply(head);
                     });
         } catch (IOException e) {

@@ -94,7 +94,7 @@ public final class HealthMonitor {
             caller = thread;
             thread.start();
         }
-        String late = ": it has not returned within " + everyMs + " ms";
+        String late = "it has not returned within " + everyMs + " ms";
         Future<?> limit = threads.after(hung ? 0 : everyMs, () -> problem.complete(late));
         problem.thenAccept(found -> {
             Threads.cancel(limit);
@@ -122,7 +122,7 @@ public final class HealthMonitor {
             check.run(Duration.ofMillis(everyMs));
             return "";
         } catch (Exception | Error e) {
-            return ": " + e;
+            return e.toString();
         }
     }
 }
