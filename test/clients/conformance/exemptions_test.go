@@ -99,6 +99,7 @@ var notForWrapper = map[string]string{
 	"Shared/LostTermFreesItsSession":         oneSession,
 	"TimeLimit/ExtendFindsTheLoss":           "the extension is a command of its own, which only fails",
 	"Ahead/":                                 "a wrapper starts a process for each job, and so claims none ahead",
+	"Balancer/":                              noBalancer,
 	"Enclosed/":                              "a nested command is part of the child's process tree, which ends with the grant",
 	"ExitOnLoss/":                            killsItsChild,
 	"Observer/":                              "the CLI has no observer",

@@ -40,11 +40,15 @@ func (r *rig) awaitStatus(id string, status conclave.InstanceStatus) {
 
 // registerChecked makes the driver register "w1" with a check of an https server, which has a private CA.
 func (r *rig) registerChecked(every time.Duration, health http.HandlerFunc) {
+	r.registerCheckedFor(longTTL, every, health)
+}
+
+func (r *rig) registerCheckedFor(ttl, every time.Duration, health http.HandlerFunc) {
 	server := httptest.NewTLSServer(health)
 	r.t.Cleanup(server.Close)
 	ca := filepath.Join(r.t.TempDir(), "ca.pem")
 	r.must(os.WriteFile(ca, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw}), 0o600))
-	r.do("register", fields{"name": "web", "key": "w1", "value": "10.0.0.7:80", "ttl_ms": longTTL, "check": server.URL, "ca": ca, "every_ms": every})
+	r.do("register", fields{"name": "web", "key": "w1", "value": "10.0.0.7:80", "ttl_ms": ttl, "check": server.URL, "ca": ca, "every_ms": every})
 }
 
 // serve makes root register an instance whose server responds with its ID, unless there is a handler.

@@ -22,7 +22,7 @@ func TestMain(m *testing.M) {
 // cases has all cases by name, with the cells of the matrix.
 var cases = func() map[string]func(*rig) {
 	all := make(map[string]func(*rig))
-	for _, group := range []map[string]func(*rig){callCases, sessionCases, lockCases, holdCases, queueCases, limitCases, streamCases, registryCases, userCases, codeCases, exitCases, wrapperCases,
+	for _, group := range []map[string]func(*rig){callCases, sessionCases, lockCases, holdCases, queueCases, limitCases, streamCases, registryCases, balancerCases, userCases, codeCases, exitCases, wrapperCases,
 		attachCases, breakCases, takeoverCases, identityCases, followCases, runtimeCases, enclosedCases, sharingCases, aheadCases, viewCases, bodyCases, observerCases, grantCases,
 		timeLimitCases, abandonCases, requestCases} {
 		maps.Copy(all, group)

@@ -22,6 +22,7 @@ type request struct {
 	Op, Name, Key, Value, Trace    string
 	Grant, Form                    string
 	Linger                         int64 `json:"linger_ms"`
+	Zone, Where                    string
 	Check, CA                      string
 	Every                          int64 `json:"every_ms"`
 	Shared, Txn, Direct, Read      bool

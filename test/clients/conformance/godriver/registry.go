@@ -4,6 +4,7 @@ import (
 	"errors"
 	"io"
 	"net/http"
+	"strings"
 	"sync"
 
 	"github.com/conclavehq/conclave/internal/security/secure"
@@ -35,12 +36,17 @@ func (o *operation) register() error {
 	return err
 }
 
-// balancers has a balancer for each service.
+// balancers has a balancer for each service and its options.
 var balancers sync.Map
 
 // send sends an HTTP request to an instance.
 func (o *operation) send() (fields, error) {
-	stored, _ := balancers.LoadOrStore(o.Name, client.Balancer(o.Name))
+	fresh := client.Balancer(o.Name)
+	fresh.Zone = o.Zone
+	if name, value, found := strings.Cut(o.Where, "="); found {
+		fresh.Where = map[string]string{name: value}
+	}
+	stored, _ := balancers.LoadOrStore([3]string{o.Name, o.Zone, o.Where}, fresh)
 	balancer := stored.(*conclave.Balancer)
 	host, transport := o.Name, balancer.Transport(nil)
 	if o.Direct {
