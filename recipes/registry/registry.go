@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	"google.golang.org/protobuf/proto"
 
@@ -22,6 +23,9 @@ const (
 	maxMetadataEntries = 64
 	maxMetadataBytes   = 4 << 10
 )
+
+// maxCheckErrorBytes keeps the report of a failed check small enough to be admitted at a limit (promise S6).
+const maxCheckErrorBytes = 200
 
 // RegisterInstance registers an instance for as long as its session lives. The same
 // session may register it again to replace it, except for an administrator's drain; another
@@ -128,7 +132,7 @@ func setCheckError(tx core.Tx, rec *storagev1.InstanceRecord, text string) {
 	if rec.Status != logv1.InstanceStatus_INSTANCE_STATUS_DOWN {
 		rec.CheckError = ""
 	} else if text != "" && core.Since(tx, core.Format18) {
-		rec.CheckError = text
+		rec.CheckError = strings.ToValidUTF8(text[:min(len(text), maxCheckErrorBytes)], "")
 	}
 }
 

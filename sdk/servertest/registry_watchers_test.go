@@ -51,7 +51,7 @@ func TestCheckErrorIsOneShortLine(t *testing.T) {
 	r.KeepChecked(checkEvery, func(context.Context) error { return errors.New("a\x1b[0m\nb\xff" + strings.Repeat("é", 1<<20)) })
 	awaitStatus(t, c, "1", conclave.InstanceDown)
 	for i, err := range c.Instances(t.Context(), "web") {
-		if testkit.Must(t, err); !strings.HasPrefix(i.CheckError, "a [0m b") || !strings.HasSuffix(i.CheckError, "é") || len(i.CheckError) > 256 {
+		if testkit.Must(t, err); !strings.HasPrefix(i.CheckError, "a [0m b") || !strings.HasSuffix(i.CheckError, "é") || len(i.CheckError) > 200 {
 			t.Errorf("the error is %q", i.CheckError)
 		}
 	}

@@ -44,10 +44,10 @@ func Instance(i *logv1.Instance) *conclavev1.Instance {
 	}
 }
 
-// maxCheckErrorBytes limits the stored error of a health check.
-const maxCheckErrorBytes = 256
+// maxCheckErrorBytes limits the error of a health check in the log, and is as much as apply stores.
+const maxCheckErrorBytes = 200
 
-// CheckError returns the error of a health check as it is stored: one short line.
+// CheckError returns the error of a health check for the log: one short line.
 func CheckError(text string) string {
 	return strings.Join(strings.Fields(clip(text, maxCheckErrorBytes)), " ")
 }

@@ -356,7 +356,7 @@ type UpdateInstanceRequest struct {
 	// The registration to change. If the instance has registered again since, the call fails with
 	// WRONG_STATE. 0 changes any.
 	CreateRevision int64 `protobuf:"varint,9,opt,name=create_revision,json=createRevision,proto3" json:"create_revision,omitempty"`
-	// The last error of the health check. It is cut to one line of 256 bytes, and stored while the
+	// The last error of the health check. It is cut to one line of 200 bytes, and stored while the
 	// status is DOWN. A new text alone takes no revision, and watchers are not told.
 	CheckError    string `protobuf:"bytes,10,opt,name=check_error,json=checkError,proto3" json:"check_error,omitempty"`
 	unknownFields protoimpl.UnknownFields

@@ -62,7 +62,9 @@ final class BalancedCalls implements LoadBalancerLifecycle<Object, Object, Servi
     }
 
     private static double elapsedMs(@Nullable Request<Object> request) {
-        return request != null && request.getContext() instanceof TimedRequestContext timed && timed.getRequestStartTime() != 0
+        return request != null
+                        && request.getContext() instanceof TimedRequestContext timed
+                        && timed.getRequestStartTime() != 0
                 ? (System.nanoTime() - timed.getRequestStartTime()) / 1e6
                 : 0;
     }
@@ -76,7 +78,9 @@ final class BalancedCalls implements LoadBalancerLifecycle<Object, Object, Servi
                 || error instanceof UnknownHostException
                 || error instanceof HttpConnectTimeoutException
                 || (error instanceof SocketTimeoutException
-                        && String.valueOf(error.getMessage()).toLowerCase(Locale.ROOT).contains("connect"));
+                        && String.valueOf(error.getMessage())
+                                .toLowerCase(Locale.ROOT)
+                                .contains("connect"));
     }
 
     /** Each HTTP library has its own classes for that. */

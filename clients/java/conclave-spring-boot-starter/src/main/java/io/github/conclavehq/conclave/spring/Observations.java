@@ -72,7 +72,8 @@ final class Observations implements ClientObserver {
     @Override
     public Observation start(Operation operation) {
         if (operation.type() == Type.SERVICE_LOST) {
-            io.micrometer.observation.Observation.createNotStarted(operation.type().toString(), registry.get())
+            io.micrometer.observation.Observation.createNotStarted(
+                            operation.type().toString(), registry.get())
                     .lowCardinalityKeyValue("name", operation.name())
                     .start()
                     .stop();

@@ -33,7 +33,8 @@ final class Services implements DiscoveryClient, DisposableBean {
 
     private final Conclave client;
     private final Map<String, FollowedService> followed = new ConcurrentHashMap<>();
-    private final Map<Wire.Instance, Optional<ServiceInstance>> converted = Collections.synchronizedMap(new WeakHashMap<>());
+    private final Map<Wire.Instance, Optional<ServiceInstance>> converted =
+            Collections.synchronizedMap(new WeakHashMap<>());
     private volatile List<String> names = List.of();
 
     Services(Conclave client) {
@@ -78,7 +79,8 @@ final class Services implements DiscoveryClient, DisposableBean {
         try {
             return select(kept);
         } catch (ConclaveException e) {
-            if (!(e instanceof UnavailableException) && e.reason() != Reason.INTERRUPTED) { // the next call watches again
+            if (!(e instanceof UnavailableException)
+                    && e.reason() != Reason.INTERRUPTED) { // the next call watches again
                 followed.remove(service, kept);
                 kept.close();
             }
@@ -88,7 +90,10 @@ final class Services implements DiscoveryClient, DisposableBean {
 
     /** Returns the instances among which the client's own balancer would choose. */
     private List<ServiceInstance> select(FollowedService service) {
-        return service.await(PATIENCE_SECONDS * 1000.0).best(Time.ms(), instance -> converted(service, instance).isPresent()).stream()
+        return service
+                .await(PATIENCE_SECONDS * 1000.0)
+                .best(Time.ms(), instance -> converted(service, instance).isPresent())
+                .stream()
                 .flatMap(instance -> converted(service, instance).stream())
                 .toList();
     }
