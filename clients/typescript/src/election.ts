@@ -205,7 +205,8 @@ export class Election {
     const value = toValue(options.value ?? "");
     const timeLimit = optionalDuration("timeLimitMs", options.timeLimitMs);
     using wait = new Wait(what, options);
-    if (wait.blocks && enclosingOwners().some((owner) => owner instanceof Term && owner.leads(this.#leases.rpc, name)))
+    const endless = wait.leftMs === Infinity;
+    if (endless && enclosingOwners().some((owner) => owner instanceof Term && owner.leads(this.#leases.rpc, name)))
       throw createError("DEADLOCK", `deadlock: the caller has ${what}, and waits for its own term to end`);
     return await inSharedSession(this.#leases, options, wait, async (use) => {
       const { lease } = use;

@@ -140,7 +140,7 @@ class Election:
         return term
 
     async def _campaign(self, value: api.Value, priority: int, timeout: float | None, stop: Signal) -> Term:
-        if timeout != 0 and in_term(self._source.caller.core, self.name):
+        if timeout is None and in_term(self._source.caller.core, self.name):
             raise Deadlock(
                 f"deadlock: the caller leads {self.name!r}, and waits for its own term to end", "DEADLOCK"
             )

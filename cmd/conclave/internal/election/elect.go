@@ -74,7 +74,7 @@ func elect(ctx context.Context, a *cli.App, name, value string, command []string
 	}
 	defer runner.CloseSession(ctx, a, s)
 
-	if !wait.IsSet() || wait.Timeout() > 0 {
+	if !wait.IsSet() {
 		if err := checkOutsideTerm(ctx, a, name); err != nil {
 			return err
 		}

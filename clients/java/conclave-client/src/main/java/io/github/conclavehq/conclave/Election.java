@@ -106,7 +106,7 @@ public final class Election {
     }
 
     Term campaign(double timeoutMs, Signal end) {
-        if (timeoutMs > 0 && Block.grants().stream().anyMatch(this::isCurrentTerm)) {
+        if (timeoutMs == Time.FOREVER && Block.grants().stream().anyMatch(this::isCurrentTerm)) {
             throw Errors.of(
                     Reason.DEADLOCK, "deadlock: the caller leads " + this + ", and waits for its own term to end");
         }

@@ -33,7 +33,7 @@ class TimeLimitTest {
             Hold.current().sleep(HANG);
         }
 
-        @LeaderOnly(value = "e", timeLimit = "2s")
+        @LeaderOnly(value = "e", timeLimit = "4s")
         @Scheduled(initialDelay = 3_000_000, fixedDelay = 3_000_000)
         public Optional<Long> round() {
             Term.current().sleep(work);
@@ -51,7 +51,7 @@ class TimeLimitTest {
                     assertThrows(LostException.class, service::hang).reason());
 
             long term = scheduled(service::round).orElseThrow();
-            for (int i = 0; i < 5; i++) {
+            for (int i = 0; i < 9; i++) {
                 assertEquals(Optional.of(term), scheduled(service::round));
             }
             Service.work = HANG;
