@@ -48,6 +48,8 @@ var (
 	leaderlessDesc = namedDesc("election_leaderless", "1 if the election had a leader within the last hour, and has none now.")
 	candidatesDesc = namedDesc("election_candidates", "Candidates that wait to lead.")
 
+	unownedDesc = namedDesc("partitions_unowned", "Partitions that have had no owner for 3 s; all of them if the group had a member within the last hour, and has none now.")
+
 	instancesDesc   = namedDesc("service_instances", "Registered instances, by whether they are serving.", "serving")
 	unavailableDesc = namedDesc("service_unavailable", "1 if the service had an instance within the last hour, and has no serving one now.")
 
@@ -107,6 +109,9 @@ func (m recipeMetrics) Collect(metrics chan<- prometheus.Metric) {
 		s := named(metrics, key)
 		s.gauge(leaderlessDesc, e.Leaderless)
 		s.gauge(candidatesDesc, e.Candidates)
+	}
+	for key, g := range m.sample.Groups {
+		named(metrics, key).gauge(unownedDesc, g.Unowned)
 	}
 	for key, v := range m.sample.Services {
 		s := named(metrics, key)

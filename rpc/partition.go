@@ -2,6 +2,7 @@ package rpc
 
 import (
 	"cmp"
+	"slices"
 
 	"github.com/conclavehq/conclave/internal/api/procedures"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
@@ -13,6 +14,7 @@ import (
 const (
 	maxPartitions   = 4096
 	maxMemberWeight = 1000
+	maxMemberValue  = 1024
 )
 
 // partitionCalls are the unary calls of PartitionService.
@@ -34,9 +36,11 @@ func planJoinGroup(req *conclavev1.JoinGroupRequest) (out change[*conclavev1.Joi
 		between(c, "weight", req.GetWeight(), 0, maxMemberWeight)
 		c.lease("lease_id", req.GetLeaseId())
 		c.card(req.GetCard())
+		c.value("value", req.GetValue(), maxMemberValue)
 	})
 	join := &logv1.JoinGroup{
 		Name: req.GetName(), Of: req.GetOf(), Weight: cmp.Or(req.GetWeight(), 1), LeaseId: req.GetLeaseId(), Card: translate.LogCard(req.GetCard()),
+		Value: translate.ValueBytes(req.GetValue()),
 	}
 	out.of, out.command = req, &logv1.Command{Body: &logv1.Command_JoinGroup{JoinGroup: join}}
 	out.respond = func(*logv1.Result) *conclavev1.JoinGroupResponse { return &conclavev1.JoinGroupResponse{} }
@@ -58,13 +62,17 @@ func planYieldPartitions(req *conclavev1.YieldPartitionsRequest) (out change[*co
 	err = validated(req, func(c *check) {
 		c.name("name", req.GetName())
 		c.lease("lease_id", req.GetLeaseId())
-		between(c, "partitions", len(req.GetPartitions()), 1, maxPartitions)
+		if len(req.GetPartitions()) > 0 || !req.GetLeaving() {
+			between(c, "partitions", len(req.GetPartitions()), 1, maxPartitions)
+		}
 		for _, p := range req.GetPartitions() {
 			between(c, "partitions.last", p.GetLast(), p.GetFirst(), maxPartitions-1)
 			c.token("partitions.token", p.GetToken())
 		}
 	})
-	yield := &logv1.YieldPartitions{Name: req.GetName(), LeaseId: req.GetLeaseId(), Partitions: translate.LogPartitions(req.GetPartitions())}
+	yield := &logv1.YieldPartitions{
+		Name: req.GetName(), LeaseId: req.GetLeaseId(), Partitions: translate.LogPartitions(req.GetPartitions()), Leaving: req.GetLeaving(),
+	}
 	out.of, out.command = req, &logv1.Command{Body: &logv1.Command_YieldPartitions{YieldPartitions: yield}}
 	out.respond = func(*logv1.Result) *conclavev1.YieldPartitionsResponse { return &conclavev1.YieldPartitionsResponse{} }
 	return out, err
@@ -91,7 +99,11 @@ func planGetGroup(req *conclavev1.GetGroupRequest) (out question[*conclavev1.Get
 	out.namespace = req.GetNamespace()
 	out.query = &queryv1.Query{Body: &queryv1.Query_GetGroup{GetGroup: &queryv1.GetGroup{Name: req.GetName(), LeaseId: req.GetLeaseId()}}}
 	out.respond = func(answer *queryv1.Answer) *conclavev1.GetGroupResponse {
-		return &conclavev1.GetGroupResponse{Group: translate.Group(answer.GetGetGroup().GetGroup())}
+		group := translate.Group(answer.GetGetGroup().GetGroup())
+		for _, m := range group.Members {
+			m.Partitions = slices.DeleteFunc(m.Partitions, func(p *conclavev1.PartitionRange) bool { return p.GetToken() <= req.GetAfterRevision() })
+		}
+		return &conclavev1.GetGroupResponse{Group: group}
 	}
 	return out, err
 }

@@ -137,7 +137,7 @@ var bodies = map[string]func(g *generator, c *logv1.Command){
 			Name: g.queue(), Version: g.token(), DueMs: due, NextMs: due + 1, TimesMs: []int64{due}, RetryMs: due + 5}}
 	},
 	"join_group": func(g *generator, c *logv1.Command) {
-		c.Body = &logv1.Command_JoinGroup{JoinGroup: &logv1.JoinGroup{Name: g.queue(), Of: 7, Weight: uint32(1 + g.small(3)), LeaseId: g.lease(), Card: g.card()}}
+		c.Body = &logv1.Command_JoinGroup{JoinGroup: &logv1.JoinGroup{Name: g.queue(), Of: 7, Weight: uint32(1 + g.small(3)), LeaseId: g.lease(), Card: g.card(), Value: g.value()}}
 	},
 	"leave_group": func(g *generator, c *logv1.Command) {
 		c.Body = &logv1.Command_LeaveGroup{LeaveGroup: &logv1.LeaveGroup{Name: g.queue(), LeaseId: g.lease()}}
@@ -145,7 +145,7 @@ var bodies = map[string]func(g *generator, c *logv1.Command){
 	"yield_partitions": func(g *generator, c *logv1.Command) {
 		partition := uint32(g.small(7))
 		c.Body = &logv1.Command_YieldPartitions{YieldPartitions: &logv1.YieldPartitions{
-			Name: g.queue(), LeaseId: g.lease(), Partitions: []*logv1.PartitionRange{{First: partition, Last: partition, Token: g.token()}}}}
+			Name: g.queue(), LeaseId: g.lease(), Partitions: []*logv1.PartitionRange{{First: partition, Last: partition, Token: g.token()}}, Leaving: g.chance()}}
 	},
 	"break_membership": func(g *generator, c *logv1.Command) {
 		c.Body = &logv1.Command_BreakMembership{BreakMembership: &logv1.BreakMembership{Name: g.queue(), LeaseId: g.lease(), Reason: "stuck", Now: g.chance()}}

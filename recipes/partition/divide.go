@@ -2,6 +2,7 @@ package partition
 
 import (
 	"cmp"
+	"crypto/sha256"
 	"encoding/binary"
 	"slices"
 
@@ -27,16 +28,32 @@ type givenPartition struct {
 // surplus returns how many partitions a member has beyond its quota. Those partitions have its highest numbers.
 func (m *groupMember) surplus() int64 { return max(0, int64(len(m.has))-m.GetQuota()) }
 
+// ended reports whether a member was broken or its session has ended, so that it only keeps its partitions from others.
+func (m *groupMember) ended(r core.Reader) bool {
+	return m.GetBrokenUntilMs() != 0 || !core.LeaseAlive(r, m.leaseID)
+}
+
 // divide gives the free partitions to the members that have the least of their quota, and asks the members above
 // their quota to yield the surplus. Nobody else's partitions change.
 func (g *group) divide(tx core.Tx) {
 	all, free := g.read(tx)
-	members := slices.DeleteFunc(all, func(m *groupMember) bool {
-		return m.GetTicket() > g.GetSettled() || m.GetBrokenUntilMs() != 0 || !core.LeaseAlive(tx, m.leaseID)
+	members := slices.DeleteFunc(slices.Clone(all), func(m *groupMember) bool {
+		return m.GetTicket() > g.GetSettled() || m.GetLeaving() || m.ended(tx)
 	})
-	if len(members) == 0 {
-		return
+	assigned := 0
+	if len(members) > 0 {
+		assigned = g.assign(tx, members, free)
 	}
+	if assigned > 0 {
+		g.emitOwners(tx)
+	}
+	if core.Since(tx, core.Format18) && len(all) > 0 {
+		g.survey(tx, all, assigned)
+	}
+}
+
+// assign is divide for the members that have a quota. It returns how many partitions it has given them.
+func (g *group) assign(tx core.Tx, members []*groupMember, free []uint32) (assigned int) {
 	type want struct {
 		member int
 		nth    int64 // of its quota
@@ -50,7 +67,8 @@ func (g *group) divide(tx core.Tx) {
 	}
 	slices.SortStableFunc(wants, func(a, b want) int { return cmp.Compare(a.nth*quotas[b.member], b.nth*quotas[a.member]) })
 	gets := make([]int, len(members))
-	for _, w := range wants[:min(len(wants), len(free))] {
+	assigned = min(len(wants), len(free))
+	for _, w := range wants[:assigned] {
 		gets[w.member]++
 	}
 	for i, m := range members {
@@ -58,6 +76,32 @@ func (g *group) divide(tx core.Tx) {
 		free = free[gets[i]:]
 		m.give(tx, g, quotas[i], given)
 	}
+	return assigned
+}
+
+// survey records the partitions on which nobody works, so that a list of groups need not read them. The members do
+// not list those that were just assigned.
+func (g *group) survey(tx core.Tx, members []*groupMember, assigned int) {
+	unowned, surplus, askedMs := int64(g.GetOf())-int64(assigned), int64(0), int64(0)
+	for _, m := range members {
+		if m.ended(tx) {
+			continue
+		}
+		if unowned -= int64(len(m.has)); m.surplus() > 0 {
+			surplus, askedMs = surplus+m.surplus(), min(cmp.Or(askedMs, m.GetAskedMs()), m.GetAskedMs())
+		}
+	}
+	if unowned == g.GetUnowned() && surplus == g.GetSurplus() && askedMs == g.GetAskedMs() {
+		return
+	}
+	switch {
+	case unowned == 0:
+		g.UnownedMs = 0
+	case g.GetUnowned() == 0:
+		g.UnownedMs = tx.WallMS()
+	}
+	g.Unowned, g.Surplus, g.AskedMs = unowned, surplus, askedMs
+	core.Save(tx, g.key(tx), &g.GroupRecord)
 }
 
 // give gives a member a quota and partitions, and notifies it if its share has changed.
@@ -83,8 +127,18 @@ func (m *groupMember) give(tx core.Tx, g *group, quota int64, partitions []uint3
 	}
 }
 
+// rankOf returns the rank of a new member. It differs between groups, so that small ones spread over their members. It
+// never changes, so a join or a leave does not reorder the others.
+func rankOf(tx core.Tx, name string, leaseID int64) uint32 {
+	if !core.Since(tx, core.Format18) {
+		return 0
+	}
+	sum := sha256.Sum256(binary.BigEndian.AppendUint64([]byte(name), uint64(leaseID)))
+	return binary.BigEndian.Uint32(sum[:]) | 1
+}
+
 // quotasOf divides n by the weights of members, with the largest remainder. Among equal remainders,
-// the member that joined first wins.
+// the lowest rank wins, and then the member that joined first.
 func quotasOf(n int64, members []*groupMember) []int64 {
 	total, left := int64(0), n
 	for _, m := range members {
@@ -96,7 +150,8 @@ func quotasOf(n int64, members []*groupMember) []int64 {
 		left -= quotas[i]
 	}
 	slices.SortStableFunc(order, func(a, b int) int {
-		return cmp.Compare(n*int64(members[b].GetWeight())%total, n*int64(members[a].GetWeight())%total)
+		return cmp.Or(cmp.Compare(n*int64(members[b].GetWeight())%total, n*int64(members[a].GetWeight())%total),
+			cmp.Compare(members[a].GetRank(), members[b].GetRank()))
 	})
 	for _, i := range order[:left] {
 		quotas[i]++

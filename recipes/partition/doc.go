@@ -8,7 +8,7 @@
 //
 // # Records
 //
-//	Group        the numbers of partitions and members, and when they are divided next
+//	Group        the numbers of partitions and members, when they are divided next, and how many have no owner
 //	GroupMember  a member's weight and quota, and the revision at which its share last changed
 //	Partition    the owner of a partition, and its token
 //

@@ -1,6 +1,8 @@
 package partition
 
 import (
+	"cmp"
+
 	"github.com/conclavehq/conclave/internal/format/keys"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
@@ -39,9 +41,7 @@ func JoinGroup(tx core.Tx, cmd *logv1.JoinGroup) (*logv1.JoinGroupResult, *logv1
 		g = loadGroup(tx, name)
 	}
 	if g.GetMembers() > 0 && g.GetOf() != of {
-		refusal := core.Refuse(logv1.Reason_REASON_PARTITIONS_DIFFER, "the members divide %d partitions, not %d", g.GetOf(), of)
-		refusal.Value = int64(g.GetOf())
-		return nil, refusal
+		return nil, g.differs(of)
 	}
 	if m := g.member(tx, leaseID); m != nil {
 		return nil, &logv1.Refusal{Reason: logv1.Reason_REASON_ALREADY_HELD, Detail: "this session is a member already", Token: m.GetTicket()}
@@ -52,7 +52,13 @@ func JoinGroup(tx core.Tx, cmd *logv1.JoinGroup) (*logv1.JoinGroupResult, *logv1
 	ticket := int64(tx.NextRevision())
 	core.Save(tx, g.memberKey(tx, leaseID), &storagev1.GroupMemberRecord{
 		Ticket: ticket, ChangedRevision: ticket, Weight: weight, Card: core.SessionCard(tx, leaseID, cmd.GetCard()),
+		Value: cmd.GetValue(), Rank: rankOf(tx, name, leaseID),
 	})
+	if core.Since(tx, core.Format18) {
+		if g.Generation = cmp.Or(g.GetGeneration(), ticket); g.GetMembers() == 0 {
+			g.Unowned, g.UnownedMs = int64(of), tx.WallMS()
+		}
+	}
 	core.Own(tx, leaseID, ownedMember, core.NameColumn(name))
 	g.Of, g.Members = of, g.GetMembers()+1
 	if g.GetSettleMs() == 0 {
@@ -61,6 +67,13 @@ func JoinGroup(tx core.Tx, cmd *logv1.JoinGroup) (*logv1.JoinGroupResult, *logv1
 	}
 	core.Save(tx, g.key(tx), &g.GroupRecord)
 	return &logv1.JoinGroupResult{}, nil
+}
+
+// differs rejects another number of partitions.
+func (g *group) differs(of uint32) *logv1.Refusal {
+	refusal := core.Refuse(logv1.Reason_REASON_PARTITIONS_DIFFER, "the members divide %d partitions, not %d", g.GetOf(), of)
+	refusal.Value = int64(g.GetOf())
+	return refusal
 }
 
 // LeaveGroup ends a membership, and reassigns its partitions.
@@ -94,6 +107,11 @@ func YieldPartitions(tx core.Tx, cmd *logv1.YieldPartitions) (*logv1.YieldPartit
 			tx.Delete(key)
 		}
 	}
+	if m := g.member(tx, cmd.GetLeaseId()); cmd.GetLeaving() && !m.GetLeaving() {
+		m.Leaving, m.Quota, m.AskedMs = true, 0, tx.WallMS()
+		core.Save(tx, g.memberKey(tx, cmd.GetLeaseId()), m)
+	}
+	g.emitOwners(tx)
 	g.reassign(tx)
 	return &logv1.YieldPartitionsResult{}, nil
 }
@@ -124,6 +142,10 @@ func BreakMembership(tx core.Tx, cmd *logv1.BreakMembership) (*logv1.BreakMember
 	m.BrokenUntilMs = int64(core.Later(tx, core.StopTime(tx, cmd.GetLeaseId())))
 	core.SetTimer(tx, core.Clock(m.BrokenUntilMs), timerBrokenMember, g.timerColumns(cmd.GetLeaseId()))
 	core.Save(tx, g.memberKey(tx, cmd.GetLeaseId()), m)
+	g.emitOwners(tx)
+	if core.Since(tx, core.Format18) { // the division counts its partitions as unowned
+		core.SetTimer(tx, tx.Clock(), timerSettle, core.NameColumn(g.name))
+	}
 	return &logv1.BreakMembershipResult{}, nil
 }
 
@@ -131,6 +153,9 @@ func BreakMembership(tx core.Tx, cmd *logv1.BreakMembership) (*logv1.BreakMember
 // others, because many sessions may end in one command.
 func loseMembership(tx core.Tx, p core.OwnedItem, end core.SessionEnd) {
 	g := loadGroup(tx, p.Name)
+	if m := g.member(tx, end.LeaseID); m != nil && core.Since(tx, core.Format18) {
+		emitShare(tx, &queryv1.LostEvent{Name: g.name, LeaseId: end.LeaseID, Token: m.GetChangedRevision(), Cause: end.Cause, Reason: end.Reason()})
+	}
 	g.remove(tx, end.LeaseID)
 	if !g.postpone(tx) {
 		core.SetTimer(tx, tx.Clock(), timerSettle, core.NameColumn(p.Name))
@@ -261,6 +286,7 @@ func (g *group) remove(tx core.Tx, leaseID int64) {
 		core.ClearTimer(tx, core.Clock(until), timerBrokenMember, g.timerColumns(leaseID))
 	}
 	tx.Delete(g.memberKey(tx, leaseID))
+	g.emitOwners(tx)
 	if g.Members--; g.GetMembers() > 0 {
 		core.Save(tx, g.key(tx), &g.GroupRecord)
 		return
@@ -275,4 +301,9 @@ func (g *group) remove(tx core.Tx, leaseID int64) {
 func emitShare(tx core.Tx, lost *queryv1.LostEvent) {
 	lost.Kind = queryv1.LostEvent_KIND_PARTITIONS
 	core.EmitLost(tx, lost)
+}
+
+// emitOwners notifies the observers of a group, who read it again.
+func (g *group) emitOwners(tx core.Tx) {
+	tx.Emit(&queryv1.Event{Body: &queryv1.Event_Group{Group: &queryv1.GroupEvent{Name: g.name}}})
 }

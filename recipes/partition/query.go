@@ -10,6 +10,9 @@ import (
 // GetGroup returns a group and the partitions of its members.
 func GetGroup(r core.Reader, q *queryv1.GetGroup) (*queryv1.GetGroupResult, *logv1.Refusal) {
 	g := loadGroup(r, q.GetName())
+	if q.GetOf() != 0 && g.GetMembers() > 0 && q.GetOf() != g.GetOf() {
+		return nil, g.differs(q.GetOf())
+	}
 	var members []*groupMember
 	if q.GetLeaseId() == 0 {
 		members, _ = g.read(r)
@@ -26,7 +29,7 @@ func GetGroup(r core.Reader, q *queryv1.GetGroup) (*queryv1.GetGroupResult, *log
 		keeps := int64(len(m.has)) - m.surplus()
 		member := &queryv1.GroupMember{
 			LeaseId: m.leaseID, Weight: m.GetWeight(), Quota: m.GetQuota(), ChangedRevision: m.GetChangedRevision(), Card: m.GetCard(),
-			Partitions: rangesOf(m.has[:keeps]), Surplus: rangesOf(m.has[keeps:]),
+			Partitions: rangesOf(m.has[:keeps]), Surplus: rangesOf(m.has[keeps:]), Value: m.GetValue(), Ended: m.ended(r),
 		}
 		if m.surplus() > 0 {
 			member.AskedMs = m.GetAskedMs()
@@ -58,5 +61,8 @@ func ListGroups(r core.Reader, q *queryv1.ListGroups) (*queryv1.ListGroupsResult
 }
 
 func (g *group) info() *queryv1.GroupInfo {
-	return &queryv1.GroupInfo{Name: g.name, Of: g.GetOf(), Size: g.GetMembers()}
+	return &queryv1.GroupInfo{
+		Name: g.name, Of: g.GetOf(), Size: g.GetMembers(), Generation: g.GetGeneration(),
+		Unowned: g.GetUnowned(), UnownedMs: g.GetUnownedMs(), Surplus: g.GetSurplus(), AskedMs: g.GetAskedMs(),
+	}
 }

@@ -42,8 +42,17 @@ var Recipe = &core.Recipe{
 	Releases: releases,
 }
 
+// heldToken returns the revision of a member's share. A grant with a slot stands for the membership, and so stays held
+// after a rebalance.
 func heldToken(r core.Reader, leaseID int64, g *queryv1.Grant) int64 {
-	return (&group{name: g.GetName()}).member(r, leaseID).GetChangedRevision()
+	m := (&group{name: g.GetName()}).member(r, leaseID)
+	switch {
+	case g.GetSlot() == 0:
+		return m.GetChangedRevision()
+	case m != nil && m.GetTicket() <= g.GetToken():
+		return g.GetToken()
+	}
+	return 0
 }
 
 // explainLoss infers the cause, because a break leaves no record.
@@ -73,8 +82,8 @@ func releases(r core.Reader, cmd *logv1.Command, owns func(leaseID int64) bool) 
 // be granted any other one again.
 func yieldsSurplus(r core.Reader, cmd *logv1.YieldPartitions) bool {
 	m := loadGroup(r, cmd.GetName()).readMember(r, cmd.GetLeaseId())
-	if m == nil {
-		return false
+	if m == nil || cmd.GetLeaving() { // a member that is leaving is granted nothing
+		return m != nil
 	}
 	asked := make(map[givenPartition]bool)
 	for _, p := range m.has[int64(len(m.has))-m.surplus():] {

@@ -188,7 +188,7 @@ var timerRows = map[string]string{
 	"timerCampaignWait": "campaign name=x lease=2 wait=1s",
 	"timerHandOver":     "hand-over name=x",
 	"timerNextTerm":     "hand-over name=x",
-	"timerBrokenMember": "break-membership name=x lease=110",
+	"timerBrokenMember": "break-membership name=x lease=110; expire-timers limit=1",
 	"timerQueueWait":    "claim-jobs queue=idle lease=2 wait=1s",
 	"timerQueueWake":    "pause-queue queue=idle for=1s; enqueue queue=idle",
 	"timerClaim":        "claim-jobs queue=x lease=1",

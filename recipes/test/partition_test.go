@@ -3,6 +3,7 @@ package test
 import (
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"testing"
 
 	"github.com/conclavehq/conclave/internal/dev/testtier"
@@ -21,6 +22,8 @@ type crew struct {
 	state  *model.State
 	clock  int64
 	owners [walkPartitions]ownership
+	// announced is set if observers were notified since the last check.
+	announced bool
 }
 
 // ownership says whose a partition is, and the greatest token that it has had.
@@ -28,7 +31,8 @@ type ownership struct{ lease, token int64 }
 
 func (c *crew) apply(cmd *logv1.Command) bool {
 	cmd.NamespaceId = 1
-	result, _ := c.state.Apply(cmd, core.Clock(c.clock), c.clock)
+	result, events := c.state.Apply(cmd, core.Clock(c.clock), c.clock)
+	c.announced = c.announced || slices.ContainsFunc(events, func(e *queryv1.Event) bool { return e.GetGroup().GetName() == "g" })
 	return result.GetRefusal() == nil
 }
 
@@ -72,6 +76,9 @@ func (c *crew) check(released func(lease int64, partition uint32) bool) {
 		if is == was {
 			continue
 		}
+		if is.lease != was.lease && !c.announced {
+			c.Fatalf("no event reports that partition %d went from session %d to %d", i, was.lease, is.lease)
+		}
 		if was.lease != 0 && !released(was.lease, uint32(i)) {
 			c.Fatalf("partition %d went from session %d to %d", i, was.lease, is.lease)
 		}
@@ -80,6 +87,7 @@ func (c *crew) check(released func(lease int64, partition uint32) bool) {
 		}
 		c.owners[i] = ownership{is.lease, max(is.token, was.token)}
 	}
+	c.announced = false
 }
 
 // Guarantees V1 to V5: whatever happens, a partition changes hands only when its owner lets go,
@@ -158,5 +166,41 @@ func (c *crew) settle() {
 	}
 	if weights > 0 && all != walkPartitions {
 		c.Errorf("the members have %d of %d partitions", all, walkPartitions)
+	}
+}
+
+// Guarantees V1 and V3: every member gets its part of many small groups, and only the member that joins or leaves gains
+// or loses partitions.
+func TestSmallGroupsSpread(t *testing.T) {
+	const groups, members = 150, 3
+	for of := range uint32(5) {
+		var total [members + 1]int64
+		for n := range groups {
+			c, name := &crew{T: t, state: model.New()}, fmt.Sprint("tenant-", n)
+			var quotas [members + 1]int64
+			change := func(cmd *logv1.Command, joins bool, lease int64) {
+				c.apply(cmd)
+				c.clock += 1000
+				c.apply(&logv1.Command{Body: &logv1.Command_ExpireTimers{ExpireTimers: &logv1.ExpireTimers{}}})
+				answer := c.state.Ask(&queryv1.Query{NamespaceId: 1, Body: &queryv1.Query_GetGroup{GetGroup: &queryv1.GetGroup{Name: name}}})
+				for _, m := range answer.GetGetGroup().GetGroup().GetMembers() {
+					if was := quotas[m.GetLeaseId()]; m.GetLeaseId() != lease && m.GetQuota() != was && joins == (m.GetQuota() > was) {
+						t.Fatalf("%v changes the quota of session %d from %d to %d", cmd, m.GetLeaseId(), was, m.GetQuota())
+					}
+					quotas[m.GetLeaseId()] = m.GetQuota()
+				}
+			}
+			for lease := int64(1); lease <= members; lease++ {
+				c.apply(&logv1.Command{Body: &logv1.Command_GrantLease{GrantLease: &logv1.GrantLease{LeaseId: lease, TtlMs: 60_000}}})
+				change(&logv1.Command{Body: &logv1.Command_JoinGroup{JoinGroup: &logv1.JoinGroup{Name: name, Of: of + 1, Weight: 1, LeaseId: lease}}}, true, lease)
+			}
+			for lease, quota := range quotas {
+				total[lease] += quota
+			}
+			change(&logv1.Command{Body: &logv1.Command_LeaveGroup{LeaveGroup: &logv1.LeaveGroup{Name: name, LeaseId: 1}}}, false, 1)
+		}
+		if fair := int64(of+1) * groups / members; slices.Min(total[1:]) < fair-groups/8 || slices.Max(total[1:]) > fair+groups/8 {
+			t.Errorf("the members have %v partitions of %d groups of %d", total[1:], groups, of+1)
+		}
 	}
 }

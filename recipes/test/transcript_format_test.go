@@ -51,6 +51,9 @@ func formatEvents(events []*queryv1.Event) string {
 		if event.GetJobEnd() != nil {
 			continue // every ack has one; TestOutcomes checks them
 		}
+		if event.GetGroup() != nil {
+			continue // the walk in partition_test.go checks them
+		}
 		name, body := bodyOf(event)
 		fmt.Fprintf(&out, "  event %s: %s\n", name, formatInline(body))
 	}

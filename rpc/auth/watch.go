@@ -42,6 +42,8 @@ func (g *Guard) Subscribe(ctx context.Context, shard uint64, filter feed.Filter)
 		need.Thing = logv1.Thing_THING_SERVICE
 	case feed.AboutQueue:
 		need.Thing = logv1.Thing_THING_QUEUE
+	case feed.AboutGroup:
+		need.Thing = logv1.Thing_THING_PARTITION
 	case feed.AboutSession: // the caller's own, whose number only its owner was told
 		need.Right = logv1.Right_RIGHT_USER
 	default:

@@ -107,6 +107,25 @@ func (a Election) Plus(b Election) Election {
 	return Election{Leaderless: a.Leaderless + b.Leaderless, Candidates: a.Candidates + b.Candidates}
 }
 
+// UnownedAfter is how long partitions may be without an owner, as while a new group settles.
+const UnownedAfter = 3 * time.Second
+
+// Group describes a partition group.
+type Group struct {
+	// Unowned counts the partitions without an owner. Vanished is 1 for a group whose last member has left.
+	Unowned, Vanished int64
+}
+
+// Plus returns the row for both.
+func (a Group) Plus(b Group) Group {
+	return Group{Unowned: a.Unowned + b.Unowned, Vanished: a.Vanished + b.Vanished}
+}
+
+// Unowned returns how many partitions of a group have no owner, unless that has just begun.
+func Unowned(g *queryv1.GroupInfo, now time.Time) int64 {
+	return g.GetUnowned() * count(since(g.GetUnownedMs(), now) > UnownedAfter)
+}
+
 // Service describes a service.
 type Service struct {
 	Serving, NotServing int64

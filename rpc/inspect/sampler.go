@@ -45,6 +45,7 @@ type Sample struct {
 	Services   Table[Service]
 	Schedules  Table[Schedule]
 	Outboxes   Table[Outbox]
+	Groups     Table[Group]
 
 	commits map[uint64]lastCommit // by shard
 }
@@ -54,7 +55,7 @@ func (s *Sample) Restrict(sees func(namespace uint32) bool) *Sample {
 	return &Sample{
 		Taken: s.Taken, Namespaces: s.Namespaces.restrict(sees), Losses: s.Losses.restrict(sees), Queues: s.Queues.restrict(sees),
 		Elections: s.Elections.restrict(sees), Services: s.Services.restrict(sees), Schedules: s.Schedules.restrict(sees),
-		Outboxes: s.Outboxes.restrict(sees),
+		Outboxes: s.Outboxes.restrict(sees), Groups: s.Groups.restrict(sees),
 	}
 }
 
@@ -70,6 +71,7 @@ type Sampler struct {
 	services  names[Service]
 	schedules names[Schedule]
 	outboxes  names[Outbox]
+	groups    names[Group]
 	commits   map[uint64]lastCommit // by shard
 }
 
@@ -83,6 +85,7 @@ type lastCommit struct {
 func NewSampler(c Cluster, log zerolog.Logger) *Sampler {
 	s := &Sampler{cluster: c, log: log, commits: make(map[uint64]lastCommit)}
 	s.elections.vanished, s.services.vanished = &Election{Leaderless: 1}, &Service{Unavailable: 1}
+	s.groups.vanished = &Group{}
 	s.latest.Store(&Sample{})
 	return s
 }
@@ -137,7 +140,7 @@ func (s *Sampler) sample(ctx context.Context, now time.Time) error {
 	})
 	next := &Sample{
 		Taken: now, Namespaces: Table[Namespace]{}, Queues: Table[Queue]{}, Elections: Table[Election]{},
-		Services: Table[Service]{}, Schedules: Table[Schedule]{}, Outboxes: Table[Outbox]{},
+		Services: Table[Service]{}, Schedules: Table[Schedule]{}, Outboxes: Table[Outbox]{}, Groups: Table[Group]{},
 	}
 	idle, keys, read := s.idleShards(now), make(map[uint32]Key), make(map[uint32]bool)
 	for _, ns := range namespaces {
@@ -163,6 +166,7 @@ func (s *Sampler) sample(ctx context.Context, now time.Time) error {
 	s.services.finish(next.Services, read, now)
 	s.schedules.finish(next.Schedules, read, now)
 	s.outboxes.finish(next.Outboxes, read, now)
+	s.groups.finish(next.Groups, read, now)
 	next.Losses, next.commits = s.countLosses(keys), maps.Clone(s.commits)
 	s.latest.Store(next)
 	return nil
@@ -198,6 +202,11 @@ func (s *Sampler) read(r *Reader, to *Sample, key Key, idle time.Duration) {
 	r.Services(func(v *queryv1.ServiceSummary) {
 		row := serviceRow(v)
 		s.services.put(to.Services, named(v.GetService()), key, row, rankOf(row.Unavailable), now)
+	})
+	r.Groups(func(g *queryv1.GroupInfo) {
+		row := Group{Unowned: Unowned(g, now)}
+		s.groups.put(to.Groups, named(g.GetName()), key, row, rankOf(row.Unowned), now)
+		s.groups.ifVanished(named(g.GetName()), Group{Unowned: int64(g.GetOf()), Vanished: 1})
 	})
 	r.Schedules(func(v *queryv1.ScheduleInfo) {
 		row := scheduleRow(v)

@@ -13,7 +13,7 @@ const (
 	MaxNamespaces = 100
 	// MaxNames is how many resources of one type have their own rows, in all namespaces together.
 	MaxNames = 250
-	// RememberFor is how long an election or a service keeps its row after its last session has left,
+	// RememberFor is how long an election, a service or a group keeps its row after its last session has left,
 	// when the state has no record of it any more.
 	RememberFor = time.Hour
 	// keepRankFor is how long a rank outlasts its cause, so that a busy queue keeps its row while it is briefly empty.
@@ -71,15 +71,17 @@ type names[R row[R]] struct {
 	// vanished, if set, is the row of a resource that no longer exists.
 	vanished *R
 	// seen has the resources with a row.
-	seen map[Key]holder
+	seen map[Key]holder[R]
 	// waiting has the first resources of each rank that got no row in this sample.
 	waiting [rankFailing + 1][]Key
 }
 
 // holder has the highest recent rank of a resource, when it last had that rank, and when it last existed.
-type holder struct {
+type holder[R any] struct {
 	rank            int
 	ranked, existed time.Time
+	// vanished, if set, replaces that of names.
+	vanished *R
 }
 
 // put adds a resource to a table, at key or as a part of the row at rest.
@@ -92,12 +94,20 @@ func (n *names[R]) put(t Table[R], key, rest Key, r R, rank int, now time.Time) 
 		return
 	}
 	if n.seen == nil {
-		n.seen = make(map[Key]holder)
+		n.seen = make(map[Key]holder[R])
 	}
 	if h.existed = now; rank >= h.rank || now.Sub(h.ranked) >= keepRankFor {
 		h.rank, h.ranked = rank, now
 	}
 	t[key], n.seen[key] = r, h
+}
+
+// ifVanished sets the row that a resource has once it no longer exists.
+func (n *names[R]) ifVanished(key Key, r R) {
+	if h, has := n.seen[key]; has {
+		h.vanished = &r
+		n.seen[key] = h
+	}
 }
 
 // finish handles the resources that are not in a table. read has the existing namespaces, and whether
@@ -108,7 +118,7 @@ func (n *names[R]) finish(t Table[R], read map[uint32]bool, now time.Time) {
 		switch _, found := t[key]; {
 		case found, exists && !complete:
 		case exists && n.vanished != nil && now.Sub(h.existed) < RememberFor:
-			t[key], n.seen[key] = *n.vanished, holder{rankFailing, now, h.existed}
+			t[key], n.seen[key] = *cmp.Or(h.vanished, n.vanished), holder[R]{rankFailing, now, h.existed, h.vanished}
 		default:
 			delete(n.seen, key)
 		}
@@ -130,7 +140,7 @@ func (n *names[R]) reassign(now time.Time) {
 				delete(n.seen, lowest[0])
 				lowest = lowest[1:]
 			}
-			n.seen[key] = holder{rank, now, now}
+			n.seen[key] = holder[R]{rank: rank, ranked: now, existed: now}
 		}
 		n.waiting[rank] = nil
 	}

@@ -16,6 +16,7 @@ const (
 	kindLease
 	kindSystem
 	kindJob
+	kindGroup
 )
 
 // Filter selects the events of a subscription. Filters are comparable: equal filters
@@ -49,6 +50,11 @@ func Mutex(namespace uint32, name string) Filter {
 // Election selects the changes of an election's leader and its value.
 func Election(namespace uint32, name string) Filter {
 	return Filter{namespace: namespace, kind: kindElection, name: name}
+}
+
+// Group selects the changes of the owners of a group's partitions.
+func Group(namespace uint32, name string) Filter {
+	return Filter{namespace: namespace, kind: kindGroup, name: name}
 }
 
 // Service selects the changes of a service's instances.
@@ -91,6 +97,7 @@ const (
 	AboutSession
 	AboutSystem
 	AboutQueue
+	AboutGroup
 )
 
 // About returns what a filter selects, and the name; it is empty for all services.
@@ -106,6 +113,8 @@ func (f Filter) About() (namespace uint32, of About, name string) {
 		return f.namespace, AboutSession, ""
 	case kindJob:
 		return f.namespace, AboutQueue, f.name
+	case kindGroup:
+		return f.namespace, AboutGroup, f.name
 	case kindSystem:
 		return f.namespace, AboutSystem, ""
 	default:
@@ -144,6 +153,8 @@ func topicsOf(event *queryv1.Event, visit func(Filter)) {
 		visit(Lease(namespace, body.Lost.GetLeaseId()))
 	case *queryv1.Event_Election:
 		visit(Election(namespace, body.Election.GetName()))
+	case *queryv1.Event_Group:
+		visit(Group(namespace, body.Group.GetName()))
 	case *queryv1.Event_Instance:
 		changed := body.Instance.GetInstance()
 		if changed.GetId() != "" {

@@ -21,7 +21,7 @@ type Scan struct {
 	Now    time.Time
 	// Idle is the time since the last commit, during which the log clock has not advanced.
 	Idle time.Duration
-	// Sample remembers the elections and services that no longer have a session.
+	// Sample remembers the elections, services and groups that no longer have a session.
 	Sample *inspect.Sample
 	// Quotas has the findings about the namespace as a whole.
 	Quotas []*conclavev1.Finding

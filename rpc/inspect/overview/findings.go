@@ -23,6 +23,8 @@ const (
 	// cycleAfter is how long a wait-for cycle may last. The holders of one session need not depend on
 	// each other, so a brief one is no fault.
 	cycleAfter = 10 * time.Second
+	// unyieldedAfter is how long a member may take to yield partitions.
+	unyieldedAfter = time.Minute
 	// missedFor is how long a missed run is reported.
 	missedFor = time.Hour
 	// sampledDeadJobs is how many dead jobs are read for the most frequent error.
@@ -39,13 +41,13 @@ type finding struct {
 type finder struct {
 	*Scan
 	found top[finding]
-	// vanished has the elections and services that had no session at the last sample, and were not
+	// vanished has the elections, services and groups that had no session at the last sample, and were not
 	// found since.
 	vanished map[conclavev1.ResourceKind]map[string]bool
 }
 
 func newFinder(s *Scan, limit int) *finder {
-	f := &finder{Scan: s, vanished: map[conclavev1.ResourceKind]map[string]bool{election: {}, service: {}}}
+	f := &finder{Scan: s, vanished: map[conclavev1.ResourceKind]map[string]bool{election: {}, service: {}, partition: {}}}
 	f.found = top[finding]{limit: limit, compare: func(a, b finding) int {
 		if a.Critical != b.Critical {
 			return map[bool]int{true: -1, false: 1}[a.Critical]
@@ -64,6 +66,9 @@ func newFinder(s *Scan, limit int) *finder {
 	for key, v := range s.Sample.Services {
 		remember(service, logv1.Thing_THING_SERVICE, key, v.Serving+v.NotServing == 0)
 	}
+	for key, g := range s.Sample.Groups {
+		remember(partition, logv1.Thing_THING_PARTITION, key, g.Vanished > 0)
+	}
 	return f
 }
 
@@ -77,6 +82,8 @@ func (f *finder) check(r row) {
 		f.checkQueue(info, r.sinceMs)
 	case *queryv1.ScheduleInfo:
 		f.checkSchedule(info)
+	case *queryv1.GroupInfo:
+		f.checkGroup(info)
 	case *queryv1.ServiceSummary:
 		if ref := sentence.Ref(service, r.name); info.GetServing() == 0 {
 			f.add(info.GetInstances(), &conclavev1.Finding{
@@ -126,6 +133,21 @@ func (f *finder) checkQueue(q *queryv1.QueueStats, readySinceMs int64) {
 	}
 }
 
+func (f *finder) checkGroup(g *queryv1.GroupInfo) {
+	found := &conclavev1.Finding{Kind: conclavev1.Finding_KIND_UNOWNED_PARTITIONS, Resource: sentence.Ref(partition, g.GetName())}
+	switch unowned := inspect.Unowned(g, f.Now); {
+	case unowned > 0:
+		found.Summary = sentence.New("{} no owner in {}", sentence.Choose(unowned, "partition has", "partitions have"), found.Resource)
+		found.Detail, found.Since = sentence.New("A removed member has yet to stop, or no member can take them"), translate.Timestamp(g.GetUnownedMs())
+	case g.GetSurplus() > 0 && f.Now.Sub(time.UnixMilli(g.GetAskedMs())) > unyieldedAfter:
+		found.Summary = sentence.New("{} not reached a new owner in {}", sentence.Choose(g.GetSurplus(), "partition has", "partitions have"), found.Resource)
+		found.Detail, found.Since = sentence.New("A member was asked to yield, and its code may hang"), translate.Timestamp(g.GetAskedMs())
+	default:
+		return
+	}
+	f.add(g.GetUnowned()+g.GetSurplus(), found)
+}
+
 // SpaceRemedy says how to continue a queue whose results have used the reserve.
 func SpaceRemedy(queue string) *conclavev1.Sentence {
 	return sentence.New("Raise the namespace's --max-size if it is near that quota; otherwise free disk space, or raise --quota-backend-bytes. "+
@@ -152,9 +174,12 @@ func (f *finder) checkSchedule(s *queryv1.ScheduleInfo) {
 func (f *finder) checkVanished(kind conclavev1.ResourceKind) {
 	for name := range f.vanished[kind] {
 		found := &conclavev1.Finding{Resource: sentence.Ref(kind, name), Detail: sentence.New("Its last session ended within the past hour")}
-		if kind == election {
+		switch kind {
+		case election:
 			found.Kind, found.Summary = conclavev1.Finding_KIND_NO_LEADER, sentence.New("Election {} has no leader", found.Resource)
-		} else {
+		case partition:
+			found.Kind, found.Summary = conclavev1.Finding_KIND_UNOWNED_PARTITIONS, sentence.New("No partition of {} has an owner", found.Resource)
+		default:
 			found.Kind, found.Summary = conclavev1.Finding_KIND_NO_INSTANCE, sentence.New("Service {} has no instance", found.Resource)
 		}
 		f.add(0, found)

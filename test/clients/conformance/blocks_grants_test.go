@@ -163,10 +163,10 @@ var jobGrant = &grantKind{
 	},
 }
 
-// The group has one partition, which stays with its first member.
+// The group has one partition, which stays with the driver because the proxy doubles its weight.
 var partitionsGrant = &grantKind{
 	name: "partitions", releases: []string{"LeaveGroup", "YieldPartitions"},
-	prepare: func(*rig, string) {},
+	prepare: func(r *rig, _ string) { r.weigh(2) },
 	succeed: func(ctx context.Context, _ *rig, s *conclave.Session) successor {
 		mine := errors.New("the partition has passed on")
 		if err := s.Partitions(resource, 1).Do(ctx, func(context.Context, conclave.Partitions) error { return mine }); err != mine {

@@ -348,8 +348,11 @@ var native = []row{
 	{call: "conclave.v1.PartitionService/LeaveGroup", body: `{"name":"$name","leaseId":"$theirs"}`, needs: "admin partition", before: memberOf((*cell).theirs)},
 	{call: "conclave.v1.PartitionService/YieldPartitions", body: `{"name":"$name","leaseId":"$mine","partitions":[{"token":1}]}`, needs: "write partition", before: memberOf((*cell).mine), fails: "failed_precondition"},
 	{call: "conclave.v1.PartitionService/YieldPartitions", body: `{"name":"$name","leaseId":"$theirs","partitions":[{"token":1}]}`, needs: "admin partition", before: memberOf((*cell).theirs), fails: "failed_precondition"},
+	{call: "conclave.v1.PartitionService/YieldPartitions", body: `{"name":"$name","leaseId":"$mine","leaving":true}`, needs: "user", before: memberOf((*cell).mine)},
+	{call: "conclave.v1.PartitionService/YieldPartitions", body: `{"name":"$name","leaseId":"$theirs","leaving":true}`, needs: "admin partition", before: memberOf((*cell).theirs)},
 	{call: "conclave.v1.PartitionService/BreakMembership", body: `{"name":"$name","leaseId":"$theirs","reason":"stuck"}`, needs: "admin partition", before: memberOf((*cell).theirs)},
 	{call: "conclave.v1.PartitionService/GetGroup", body: `{"name":"$name"}`, needs: "read partition", before: memberOf((*cell).theirs), shows: "secret"},
+	{call: "conclave.v1.PartitionService/ObserveGroup", body: `{"name":"$name","of":8}`, needs: "read partition", before: memberOf((*cell).theirs)},
 	{call: "conclave.v1.PartitionService/ListGroups", body: `{}`, needs: "user", before: memberOf((*cell).theirs), item: `"name":"$name"`, lists: "read partition"},
 
 	{call: "conclave.v1.ScheduleService/CreateSchedule", body: `{"schedule":{"name":"$name","cron":"@daily","job":{"queue":"$name"}},"replace":true}`, needs: "write queue"},

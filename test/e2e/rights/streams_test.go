@@ -26,6 +26,7 @@ func TestRightGoesDuringStream(t *testing.T) {
 	for _, test := range []struct{ call, body, change, with string }{
 		{"WatchService/Watch", `{"span":{"key":"k"}}`, "KVService/Put", `{"key":"k","value":{"text":"secret"}}`},
 		{"ElectionService/ObserveElection", `{"name":"e"}`, "ElectionService/Proclaim", `{"name":"e","term":"` + term + `","value":{"text":"secret"}}`},
+		{"PartitionService/ObserveGroup", `{"name":"g","of":1}`, "PartitionService/JoinGroup", `{"name":"g","of":1,"leaseId":"` + lease + `","value":{"text":"secret"}}`},
 		{"RegistryService/WatchInstances", `{"service":"s"}`, "RegistryService/UpdateInstance", `{"service":"s","id":"1","metadata":{"new":"secret"}}`},
 		{"RegistryService/WatchInstances", `{}`, "RegistryService/UpdateInstance", `{"service":"s","id":"1","metadata":{"newer":"secret"}}`},
 	} {
@@ -36,7 +37,8 @@ func TestRightGoesDuringStream(t *testing.T) {
 			}
 			return -1
 		}, name)
-		token := s.user(name, `{"thing":"key","rights":["read"]}`, `{"thing":"election","rights":["read"]}`, `{"thing":"service","rights":["read"]}`)
+		token := s.user(name, `{"thing":"key","rights":["read"]}`, `{"thing":"election","rights":["read"]}`, `{"thing":"service","rights":["read"]}`,
+			`{"thing":"partition","rights":["read"]}`)
 		ctx, cancel := context.WithTimeout(t.Context(), patience)
 		defer cancel()
 		body := string(binary.BigEndian.AppendUint32([]byte{0}, uint32(len(test.body)))) + test.body

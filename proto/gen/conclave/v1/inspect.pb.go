@@ -185,6 +185,8 @@ const (
 	Finding_KIND_REJECTED_ROWS Finding_Kind = 15
 	// The queue grants no jobs, because there is no space for their results.
 	Finding_KIND_NO_SPACE_FOR_RESULTS Finding_Kind = 16
+	// Partitions have no owner, or their owner is slow to yield them.
+	Finding_KIND_UNOWNED_PARTITIONS Finding_Kind = 17
 )
 
 // Enum value maps for Finding_Kind.
@@ -207,6 +209,7 @@ var (
 		14: "KIND_RELAY_BEHIND",
 		15: "KIND_REJECTED_ROWS",
 		16: "KIND_NO_SPACE_FOR_RESULTS",
+		17: "KIND_UNOWNED_PARTITIONS",
 	}
 	Finding_Kind_value = map[string]int32{
 		"KIND_UNSPECIFIED":          0,
@@ -226,6 +229,7 @@ var (
 		"KIND_RELAY_BEHIND":         14,
 		"KIND_REJECTED_ROWS":        15,
 		"KIND_NO_SPACE_FOR_RESULTS": 16,
+		"KIND_UNOWNED_PARTITIONS":   17,
 	}
 )
 
@@ -3841,14 +3845,14 @@ const file_conclave_v1_inspect_proto_rawDesc = "" +
 	"\rResourceCount\x12-\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\x19.conclave.v1.ResourceKindR\x04kind\x12\x14\n" +
 	"\x05count\x18\x02 \x01(\x03R\x05count\x12\x1c\n" +
-	"\ttruncated\x18\x03 \x01(\bR\ttruncated\"\xac\x05\n" +
+	"\ttruncated\x18\x03 \x01(\bR\ttruncated\"\xc9\x05\n" +
 	"\aFinding\x12-\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\x19.conclave.v1.Finding.KindR\x04kind\x12\x1a\n" +
 	"\bcritical\x18\x02 \x01(\bR\bcritical\x124\n" +
 	"\bresource\x18\x03 \x01(\v2\x18.conclave.v1.ResourceRefR\bresource\x12/\n" +
 	"\asummary\x18\x04 \x01(\v2\x15.conclave.v1.SentenceR\asummary\x12-\n" +
 	"\x06detail\x18\x05 \x01(\v2\x15.conclave.v1.SentenceR\x06detail\x120\n" +
-	"\x05since\x18\x06 \x01(\v2\x1a.google.protobuf.TimestampR\x05since\"\x8d\x03\n" +
+	"\x05since\x18\x06 \x01(\v2\x1a.google.protobuf.TimestampR\x05since\"\xaa\x03\n" +
 	"\x04Kind\x12\x14\n" +
 	"\x10KIND_UNSPECIFIED\x10\x00\x12\x12\n" +
 	"\x0eKIND_DEAD_JOBS\x10\x01\x12\x12\n" +
@@ -3867,7 +3871,8 @@ const file_conclave_v1_inspect_proto_rawDesc = "" +
 	"\x12KIND_RELAY_STOPPED\x10\r\x12\x15\n" +
 	"\x11KIND_RELAY_BEHIND\x10\x0e\x12\x16\n" +
 	"\x12KIND_REJECTED_ROWS\x10\x0f\x12\x1d\n" +
-	"\x19KIND_NO_SPACE_FOR_RESULTS\x10\x10\"\xef\x01\n" +
+	"\x19KIND_NO_SPACE_FOR_RESULTS\x10\x10\x12\x1b\n" +
+	"\x17KIND_UNOWNED_PARTITIONS\x10\x11\"\xef\x01\n" +
 	"\x16SearchResourcesRequest\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12-\n" +
 	"\x04kind\x18\x02 \x01(\x0e2\x19.conclave.v1.ResourceKindR\x04kind\x12\x1a\n" +

@@ -34,8 +34,10 @@ type JoinGroupRequest struct {
 	Weight uint32 `protobuf:"varint,5,opt,name=weight,proto3" json:"weight,omitempty"`
 	// The session that joins. WatchLease tells it when its share has changed: as a loss of kind
 	// KIND_PARTITIONS with the cause "changed".
-	LeaseId       int64 `protobuf:"varint,6,opt,name=lease_id,json=leaseId,proto3" json:"lease_id,omitempty"`
-	Card          *Card `protobuf:"bytes,7,opt,name=card,proto3" json:"card,omitempty"`
+	LeaseId int64 `protobuf:"varint,6,opt,name=lease_id,json=leaseId,proto3" json:"lease_id,omitempty"`
+	Card    *Card `protobuf:"bytes,7,opt,name=card,proto3" json:"card,omitempty"`
+	// What observers see, such as an address; up to 1 KiB.
+	Value         *Value `protobuf:"bytes,8,opt,name=value,proto3" json:"value,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -115,6 +117,13 @@ func (x *JoinGroupRequest) GetLeaseId() int64 {
 func (x *JoinGroupRequest) GetCard() *Card {
 	if x != nil {
 		return x.Card
+	}
+	return nil
+}
+
+func (x *JoinGroupRequest) GetValue() *Value {
+	if x != nil {
+		return x.Value
 	}
 	return nil
 }
@@ -322,12 +331,14 @@ func (x *PartitionRange) GetToken() int64 {
 }
 
 type YieldPartitionsRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Namespace     string                 `protobuf:"bytes,1,opt,name=namespace,proto3" json:"namespace,omitempty"`
-	RequestId     *RequestId             `protobuf:"bytes,2,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
-	Name          string                 `protobuf:"bytes,3,opt,name=name,proto3" json:"name,omitempty"`
-	LeaseId       int64                  `protobuf:"varint,4,opt,name=lease_id,json=leaseId,proto3" json:"lease_id,omitempty"`
-	Partitions    []*PartitionRange      `protobuf:"bytes,5,rep,name=partitions,proto3" json:"partitions,omitempty"`
+	state      protoimpl.MessageState `protogen:"open.v1"`
+	Namespace  string                 `protobuf:"bytes,1,opt,name=namespace,proto3" json:"namespace,omitempty"`
+	RequestId  *RequestId             `protobuf:"bytes,2,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	Name       string                 `protobuf:"bytes,3,opt,name=name,proto3" json:"name,omitempty"`
+	LeaseId    int64                  `protobuf:"varint,4,opt,name=lease_id,json=leaseId,proto3" json:"lease_id,omitempty"`
+	Partitions []*PartitionRange      `protobuf:"bytes,5,rep,name=partitions,proto3" json:"partitions,omitempty"`
+	// The member is about to leave. It gets no more partitions, and all that it keeps are surplus.
+	Leaving       bool `protobuf:"varint,6,opt,name=leaving,proto3" json:"leaving,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -395,6 +406,13 @@ func (x *YieldPartitionsRequest) GetPartitions() []*PartitionRange {
 		return x.Partitions
 	}
 	return nil
+}
+
+func (x *YieldPartitionsRequest) GetLeaving() bool {
+	if x != nil {
+		return x.Leaving
+	}
+	return false
 }
 
 type YieldPartitionsResponse struct {
@@ -579,6 +597,7 @@ type GroupMember struct {
 	Card     *Card `protobuf:"bytes,7,opt,name=card,proto3" json:"card,omitempty"`
 	// When it was asked to yield its surplus. Absent if it has none.
 	Asked         *timestamppb.Timestamp `protobuf:"bytes,8,opt,name=asked,proto3" json:"asked,omitempty"`
+	Value         *Value                 `protobuf:"bytes,9,opt,name=value,proto3" json:"value,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -669,6 +688,13 @@ func (x *GroupMember) GetAsked() *timestamppb.Timestamp {
 	return nil
 }
 
+func (x *GroupMember) GetValue() *Value {
+	if x != nil {
+		return x.Value
+	}
+	return nil
+}
+
 // Group describes a group.
 type Group struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -678,7 +704,12 @@ type Group struct {
 	// How many members it has.
 	Size int64 `protobuf:"varint,3,opt,name=size,proto3" json:"size,omitempty"`
 	// In the order in which they joined. A list of groups has none.
-	Members       []*GroupMember `protobuf:"bytes,4,rep,name=members,proto3" json:"members,omitempty"`
+	Members []*GroupMember `protobuf:"bytes,4,rep,name=members,proto3" json:"members,omitempty"`
+	// A fencing token for the group as a whole. A group that is created again has a higher one.
+	// It is 0 until a member joins with command format 18.
+	Generation int64 `protobuf:"varint,5,opt,name=generation,proto3" json:"generation,omitempty"`
+	// How many partitions have no owner.
+	Unowned       int64 `protobuf:"varint,6,opt,name=unowned,proto3" json:"unowned,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -741,12 +772,28 @@ func (x *Group) GetMembers() []*GroupMember {
 	return nil
 }
 
+func (x *Group) GetGeneration() int64 {
+	if x != nil {
+		return x.Generation
+	}
+	return 0
+}
+
+func (x *Group) GetUnowned() int64 {
+	if x != nil {
+		return x.Unowned
+	}
+	return 0
+}
+
 type GetGroupRequest struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
 	Namespace string                 `protobuf:"bytes,1,opt,name=namespace,proto3" json:"namespace,omitempty"`
 	Name      string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
 	// Return only the member with this session; 0 returns all.
-	LeaseId       int64 `protobuf:"varint,3,opt,name=lease_id,json=leaseId,proto3" json:"lease_id,omitempty"`
+	LeaseId int64 `protobuf:"varint,3,opt,name=lease_id,json=leaseId,proto3" json:"lease_id,omitempty"`
+	// Omit from `partitions` those that were assigned up to this revision. `surplus` is complete.
+	AfterRevision int64 `protobuf:"varint,4,opt,name=after_revision,json=afterRevision,proto3" json:"after_revision,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -802,6 +849,13 @@ func (x *GetGroupRequest) GetLeaseId() int64 {
 	return 0
 }
 
+func (x *GetGroupRequest) GetAfterRevision() int64 {
+	if x != nil {
+		return x.AfterRevision
+	}
+	return 0
+}
+
 type GetGroupResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Group         *Group                 `protobuf:"bytes,1,opt,name=group,proto3" json:"group,omitempty"`
@@ -846,6 +900,181 @@ func (x *GetGroupResponse) GetGroup() *Group {
 	return nil
 }
 
+type ObserveGroupRequest struct {
+	state     protoimpl.MessageState `protogen:"open.v1"`
+	Namespace string                 `protobuf:"bytes,1,opt,name=namespace,proto3" json:"namespace,omitempty"`
+	Name      string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
+	// The number of partitions. The stream fails with PARTITIONS_DIFFER if the members have another.
+	Of            uint32 `protobuf:"varint,3,opt,name=of,proto3" json:"of,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ObserveGroupRequest) Reset() {
+	*x = ObserveGroupRequest{}
+	mi := &file_conclave_v1_partition_proto_msgTypes[13]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ObserveGroupRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ObserveGroupRequest) ProtoMessage() {}
+
+func (x *ObserveGroupRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_conclave_v1_partition_proto_msgTypes[13]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ObserveGroupRequest.ProtoReflect.Descriptor instead.
+func (*ObserveGroupRequest) Descriptor() ([]byte, []int) {
+	return file_conclave_v1_partition_proto_rawDescGZIP(), []int{13}
+}
+
+func (x *ObserveGroupRequest) GetNamespace() string {
+	if x != nil {
+		return x.Namespace
+	}
+	return ""
+}
+
+func (x *ObserveGroupRequest) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *ObserveGroupRequest) GetOf() uint32 {
+	if x != nil {
+		return x.Of
+	}
+	return 0
+}
+
+// PartitionOwner is the owner of some partitions. Without a lease, they have none.
+type PartitionOwner struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Partitions    []*PartitionRange      `protobuf:"bytes,1,rep,name=partitions,proto3" json:"partitions,omitempty"`
+	LeaseId       int64                  `protobuf:"varint,2,opt,name=lease_id,json=leaseId,proto3" json:"lease_id,omitempty"`
+	Value         *Value                 `protobuf:"bytes,3,opt,name=value,proto3" json:"value,omitempty"`
+	Card          *Card                  `protobuf:"bytes,4,opt,name=card,proto3" json:"card,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PartitionOwner) Reset() {
+	*x = PartitionOwner{}
+	mi := &file_conclave_v1_partition_proto_msgTypes[14]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PartitionOwner) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PartitionOwner) ProtoMessage() {}
+
+func (x *PartitionOwner) ProtoReflect() protoreflect.Message {
+	mi := &file_conclave_v1_partition_proto_msgTypes[14]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PartitionOwner.ProtoReflect.Descriptor instead.
+func (*PartitionOwner) Descriptor() ([]byte, []int) {
+	return file_conclave_v1_partition_proto_rawDescGZIP(), []int{14}
+}
+
+func (x *PartitionOwner) GetPartitions() []*PartitionRange {
+	if x != nil {
+		return x.Partitions
+	}
+	return nil
+}
+
+func (x *PartitionOwner) GetLeaseId() int64 {
+	if x != nil {
+		return x.LeaseId
+	}
+	return 0
+}
+
+func (x *PartitionOwner) GetValue() *Value {
+	if x != nil {
+		return x.Value
+	}
+	return nil
+}
+
+func (x *PartitionOwner) GetCard() *Card {
+	if x != nil {
+		return x.Card
+	}
+	return nil
+}
+
+type ObserveGroupResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The first response has every partition, and later ones those whose owner or token has changed.
+	Owners        []*PartitionOwner `protobuf:"bytes,1,rep,name=owners,proto3" json:"owners,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ObserveGroupResponse) Reset() {
+	*x = ObserveGroupResponse{}
+	mi := &file_conclave_v1_partition_proto_msgTypes[15]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ObserveGroupResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ObserveGroupResponse) ProtoMessage() {}
+
+func (x *ObserveGroupResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_conclave_v1_partition_proto_msgTypes[15]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ObserveGroupResponse.ProtoReflect.Descriptor instead.
+func (*ObserveGroupResponse) Descriptor() ([]byte, []int) {
+	return file_conclave_v1_partition_proto_rawDescGZIP(), []int{15}
+}
+
+func (x *ObserveGroupResponse) GetOwners() []*PartitionOwner {
+	if x != nil {
+		return x.Owners
+	}
+	return nil
+}
+
 type ListGroupsRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Namespace     string                 `protobuf:"bytes,1,opt,name=namespace,proto3" json:"namespace,omitempty"`
@@ -858,7 +1087,7 @@ type ListGroupsRequest struct {
 
 func (x *ListGroupsRequest) Reset() {
 	*x = ListGroupsRequest{}
-	mi := &file_conclave_v1_partition_proto_msgTypes[13]
+	mi := &file_conclave_v1_partition_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -870,7 +1099,7 @@ func (x *ListGroupsRequest) String() string {
 func (*ListGroupsRequest) ProtoMessage() {}
 
 func (x *ListGroupsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_v1_partition_proto_msgTypes[13]
+	mi := &file_conclave_v1_partition_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -883,7 +1112,7 @@ func (x *ListGroupsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListGroupsRequest.ProtoReflect.Descriptor instead.
 func (*ListGroupsRequest) Descriptor() ([]byte, []int) {
-	return file_conclave_v1_partition_proto_rawDescGZIP(), []int{13}
+	return file_conclave_v1_partition_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *ListGroupsRequest) GetNamespace() string {
@@ -924,7 +1153,7 @@ type ListGroupsResponse struct {
 
 func (x *ListGroupsResponse) Reset() {
 	*x = ListGroupsResponse{}
-	mi := &file_conclave_v1_partition_proto_msgTypes[14]
+	mi := &file_conclave_v1_partition_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -936,7 +1165,7 @@ func (x *ListGroupsResponse) String() string {
 func (*ListGroupsResponse) ProtoMessage() {}
 
 func (x *ListGroupsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_v1_partition_proto_msgTypes[14]
+	mi := &file_conclave_v1_partition_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -949,7 +1178,7 @@ func (x *ListGroupsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListGroupsResponse.ProtoReflect.Descriptor instead.
 func (*ListGroupsResponse) Descriptor() ([]byte, []int) {
-	return file_conclave_v1_partition_proto_rawDescGZIP(), []int{14}
+	return file_conclave_v1_partition_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *ListGroupsResponse) GetGroups() []*Group {
@@ -970,7 +1199,7 @@ var File_conclave_v1_partition_proto protoreflect.FileDescriptor
 
 const file_conclave_v1_partition_proto_rawDesc = "" +
 	"\n" +
-	"\x1bconclave/v1/partition.proto\x12\vconclave.v1\x1a\x17conclave/v1/types.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xe5\x01\n" +
+	"\x1bconclave/v1/partition.proto\x12\vconclave.v1\x1a\x17conclave/v1/types.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\x8f\x02\n" +
 	"\x10JoinGroupRequest\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x125\n" +
 	"\n" +
@@ -979,7 +1208,8 @@ const file_conclave_v1_partition_proto_rawDesc = "" +
 	"\x02of\x18\x04 \x01(\rR\x02of\x12\x16\n" +
 	"\x06weight\x18\x05 \x01(\rR\x06weight\x12\x19\n" +
 	"\blease_id\x18\x06 \x01(\x03R\aleaseId\x12%\n" +
-	"\x04card\x18\a \x01(\v2\x11.conclave.v1.CardR\x04card\"\x13\n" +
+	"\x04card\x18\a \x01(\v2\x11.conclave.v1.CardR\x04card\x12(\n" +
+	"\x05value\x18\b \x01(\v2\x12.conclave.v1.ValueR\x05value\"\x13\n" +
 	"\x11JoinGroupResponse\"\x97\x01\n" +
 	"\x11LeaveGroupRequest\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x125\n" +
@@ -991,7 +1221,7 @@ const file_conclave_v1_partition_proto_rawDesc = "" +
 	"\x0ePartitionRange\x12\x14\n" +
 	"\x05first\x18\x01 \x01(\rR\x05first\x12\x12\n" +
 	"\x04last\x18\x02 \x01(\rR\x04last\x12\x14\n" +
-	"\x05token\x18\x03 \x01(\x03R\x05token\"\xd9\x01\n" +
+	"\x05token\x18\x03 \x01(\x03R\x05token\"\xf3\x01\n" +
 	"\x16YieldPartitionsRequest\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x125\n" +
 	"\n" +
@@ -1000,7 +1230,8 @@ const file_conclave_v1_partition_proto_rawDesc = "" +
 	"\blease_id\x18\x04 \x01(\x03R\aleaseId\x12;\n" +
 	"\n" +
 	"partitions\x18\x05 \x03(\v2\x1b.conclave.v1.PartitionRangeR\n" +
-	"partitions\"\x19\n" +
+	"partitions\x12\x18\n" +
+	"\aleaving\x18\x06 \x01(\bR\aleaving\"\x19\n" +
 	"\x17YieldPartitionsResponse\"\xdc\x01\n" +
 	"\x16BreakMembershipRequest\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x125\n" +
@@ -1011,7 +1242,7 @@ const file_conclave_v1_partition_proto_rawDesc = "" +
 	"\x06reason\x18\x05 \x01(\tR\x06reason\x12\x14\n" +
 	"\x05actor\x18\x06 \x01(\tR\x05actor\x12\x10\n" +
 	"\x03now\x18\a \x01(\bR\x03now\"\x19\n" +
-	"\x17BreakMembershipResponse\"\xbf\x02\n" +
+	"\x17BreakMembershipResponse\"\xe9\x02\n" +
 	"\vGroupMember\x12\x19\n" +
 	"\blease_id\x18\x01 \x01(\x03R\aleaseId\x12\x16\n" +
 	"\x06weight\x18\x02 \x01(\rR\x06weight\x12\x14\n" +
@@ -1022,18 +1253,37 @@ const file_conclave_v1_partition_proto_rawDesc = "" +
 	"\asurplus\x18\x05 \x03(\v2\x1b.conclave.v1.PartitionRangeR\asurplus\x12\x1a\n" +
 	"\brevision\x18\x06 \x01(\x03R\brevision\x12%\n" +
 	"\x04card\x18\a \x01(\v2\x11.conclave.v1.CardR\x04card\x120\n" +
-	"\x05asked\x18\b \x01(\v2\x1a.google.protobuf.TimestampR\x05asked\"s\n" +
+	"\x05asked\x18\b \x01(\v2\x1a.google.protobuf.TimestampR\x05asked\x12(\n" +
+	"\x05value\x18\t \x01(\v2\x12.conclave.v1.ValueR\x05value\"\xad\x01\n" +
 	"\x05Group\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x0e\n" +
 	"\x02of\x18\x02 \x01(\rR\x02of\x12\x12\n" +
 	"\x04size\x18\x03 \x01(\x03R\x04size\x122\n" +
-	"\amembers\x18\x04 \x03(\v2\x18.conclave.v1.GroupMemberR\amembers\"^\n" +
+	"\amembers\x18\x04 \x03(\v2\x18.conclave.v1.GroupMemberR\amembers\x12\x1e\n" +
+	"\n" +
+	"generation\x18\x05 \x01(\x03R\n" +
+	"generation\x12\x18\n" +
+	"\aunowned\x18\x06 \x01(\x03R\aunowned\"\x85\x01\n" +
 	"\x0fGetGroupRequest\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x19\n" +
-	"\blease_id\x18\x03 \x01(\x03R\aleaseId\"<\n" +
+	"\blease_id\x18\x03 \x01(\x03R\aleaseId\x12%\n" +
+	"\x0eafter_revision\x18\x04 \x01(\x03R\rafterRevision\"<\n" +
 	"\x10GetGroupResponse\x12(\n" +
-	"\x05group\x18\x01 \x01(\v2\x12.conclave.v1.GroupR\x05group\"u\n" +
+	"\x05group\x18\x01 \x01(\v2\x12.conclave.v1.GroupR\x05group\"W\n" +
+	"\x13ObserveGroupRequest\x12\x1c\n" +
+	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x12\n" +
+	"\x04name\x18\x02 \x01(\tR\x04name\x12\x0e\n" +
+	"\x02of\x18\x03 \x01(\rR\x02of\"\xb9\x01\n" +
+	"\x0ePartitionOwner\x12;\n" +
+	"\n" +
+	"partitions\x18\x01 \x03(\v2\x1b.conclave.v1.PartitionRangeR\n" +
+	"partitions\x12\x19\n" +
+	"\blease_id\x18\x02 \x01(\x03R\aleaseId\x12(\n" +
+	"\x05value\x18\x03 \x01(\v2\x12.conclave.v1.ValueR\x05value\x12%\n" +
+	"\x04card\x18\x04 \x01(\v2\x11.conclave.v1.CardR\x04card\"K\n" +
+	"\x14ObserveGroupResponse\x123\n" +
+	"\x06owners\x18\x01 \x03(\v2\x1b.conclave.v1.PartitionOwnerR\x06owners\"u\n" +
 	"\x11ListGroupsRequest\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x16\n" +
 	"\x06prefix\x18\x02 \x01(\tR\x06prefix\x12\x14\n" +
@@ -1041,14 +1291,15 @@ const file_conclave_v1_partition_proto_rawDesc = "" +
 	"\x05limit\x18\x04 \x01(\x05R\x05limit\"T\n" +
 	"\x12ListGroupsResponse\x12*\n" +
 	"\x06groups\x18\x01 \x03(\v2\x12.conclave.v1.GroupR\x06groups\x12\x12\n" +
-	"\x04more\x18\x02 \x01(\bR\x04more2\x8b\x04\n" +
+	"\x04more\x18\x02 \x01(\bR\x04more2\xe2\x04\n" +
 	"\x10PartitionService\x12J\n" +
 	"\tJoinGroup\x12\x1d.conclave.v1.JoinGroupRequest\x1a\x1e.conclave.v1.JoinGroupResponse\x12M\n" +
 	"\n" +
 	"LeaveGroup\x12\x1e.conclave.v1.LeaveGroupRequest\x1a\x1f.conclave.v1.LeaveGroupResponse\x12\\\n" +
 	"\x0fYieldPartitions\x12#.conclave.v1.YieldPartitionsRequest\x1a$.conclave.v1.YieldPartitionsResponse\x12\\\n" +
 	"\x0fBreakMembership\x12#.conclave.v1.BreakMembershipRequest\x1a$.conclave.v1.BreakMembershipResponse\x12L\n" +
-	"\bGetGroup\x12\x1c.conclave.v1.GetGroupRequest\x1a\x1d.conclave.v1.GetGroupResponse\"\x03\x90\x02\x01\x12R\n" +
+	"\bGetGroup\x12\x1c.conclave.v1.GetGroupRequest\x1a\x1d.conclave.v1.GetGroupResponse\"\x03\x90\x02\x01\x12U\n" +
+	"\fObserveGroup\x12 .conclave.v1.ObserveGroupRequest\x1a!.conclave.v1.ObserveGroupResponse0\x01\x12R\n" +
 	"\n" +
 	"ListGroups\x12\x1e.conclave.v1.ListGroupsRequest\x1a\x1f.conclave.v1.ListGroupsResponse\"\x03\x90\x02\x01B\xaf\x01\n" +
 	"\x0fcom.conclave.v1B\x0ePartitionProtoP\x01Z?github.com/conclavehq/conclave/proto/gen/conclave/v1;conclavev1\xa2\x02\x03CXX\xaa\x02\vConclave.V1\xca\x02\vConclave\\V1\xe2\x02\x17Conclave\\V1\\GPBMetadata\xea\x02\fConclave::V1b\x06proto3"
@@ -1065,7 +1316,7 @@ func file_conclave_v1_partition_proto_rawDescGZIP() []byte {
 	return file_conclave_v1_partition_proto_rawDescData
 }
 
-var file_conclave_v1_partition_proto_msgTypes = make([]protoimpl.MessageInfo, 15)
+var file_conclave_v1_partition_proto_msgTypes = make([]protoimpl.MessageInfo, 18)
 var file_conclave_v1_partition_proto_goTypes = []any{
 	(*JoinGroupRequest)(nil),        // 0: conclave.v1.JoinGroupRequest
 	(*JoinGroupResponse)(nil),       // 1: conclave.v1.JoinGroupResponse
@@ -1080,43 +1331,55 @@ var file_conclave_v1_partition_proto_goTypes = []any{
 	(*Group)(nil),                   // 10: conclave.v1.Group
 	(*GetGroupRequest)(nil),         // 11: conclave.v1.GetGroupRequest
 	(*GetGroupResponse)(nil),        // 12: conclave.v1.GetGroupResponse
-	(*ListGroupsRequest)(nil),       // 13: conclave.v1.ListGroupsRequest
-	(*ListGroupsResponse)(nil),      // 14: conclave.v1.ListGroupsResponse
-	(*RequestId)(nil),               // 15: conclave.v1.RequestId
-	(*Card)(nil),                    // 16: conclave.v1.Card
-	(*timestamppb.Timestamp)(nil),   // 17: google.protobuf.Timestamp
+	(*ObserveGroupRequest)(nil),     // 13: conclave.v1.ObserveGroupRequest
+	(*PartitionOwner)(nil),          // 14: conclave.v1.PartitionOwner
+	(*ObserveGroupResponse)(nil),    // 15: conclave.v1.ObserveGroupResponse
+	(*ListGroupsRequest)(nil),       // 16: conclave.v1.ListGroupsRequest
+	(*ListGroupsResponse)(nil),      // 17: conclave.v1.ListGroupsResponse
+	(*RequestId)(nil),               // 18: conclave.v1.RequestId
+	(*Card)(nil),                    // 19: conclave.v1.Card
+	(*Value)(nil),                   // 20: conclave.v1.Value
+	(*timestamppb.Timestamp)(nil),   // 21: google.protobuf.Timestamp
 }
 var file_conclave_v1_partition_proto_depIdxs = []int32{
-	15, // 0: conclave.v1.JoinGroupRequest.request_id:type_name -> conclave.v1.RequestId
-	16, // 1: conclave.v1.JoinGroupRequest.card:type_name -> conclave.v1.Card
-	15, // 2: conclave.v1.LeaveGroupRequest.request_id:type_name -> conclave.v1.RequestId
-	15, // 3: conclave.v1.YieldPartitionsRequest.request_id:type_name -> conclave.v1.RequestId
-	4,  // 4: conclave.v1.YieldPartitionsRequest.partitions:type_name -> conclave.v1.PartitionRange
-	15, // 5: conclave.v1.BreakMembershipRequest.request_id:type_name -> conclave.v1.RequestId
-	4,  // 6: conclave.v1.GroupMember.partitions:type_name -> conclave.v1.PartitionRange
-	4,  // 7: conclave.v1.GroupMember.surplus:type_name -> conclave.v1.PartitionRange
-	16, // 8: conclave.v1.GroupMember.card:type_name -> conclave.v1.Card
-	17, // 9: conclave.v1.GroupMember.asked:type_name -> google.protobuf.Timestamp
-	9,  // 10: conclave.v1.Group.members:type_name -> conclave.v1.GroupMember
-	10, // 11: conclave.v1.GetGroupResponse.group:type_name -> conclave.v1.Group
-	10, // 12: conclave.v1.ListGroupsResponse.groups:type_name -> conclave.v1.Group
-	0,  // 13: conclave.v1.PartitionService.JoinGroup:input_type -> conclave.v1.JoinGroupRequest
-	2,  // 14: conclave.v1.PartitionService.LeaveGroup:input_type -> conclave.v1.LeaveGroupRequest
-	5,  // 15: conclave.v1.PartitionService.YieldPartitions:input_type -> conclave.v1.YieldPartitionsRequest
-	7,  // 16: conclave.v1.PartitionService.BreakMembership:input_type -> conclave.v1.BreakMembershipRequest
-	11, // 17: conclave.v1.PartitionService.GetGroup:input_type -> conclave.v1.GetGroupRequest
-	13, // 18: conclave.v1.PartitionService.ListGroups:input_type -> conclave.v1.ListGroupsRequest
-	1,  // 19: conclave.v1.PartitionService.JoinGroup:output_type -> conclave.v1.JoinGroupResponse
-	3,  // 20: conclave.v1.PartitionService.LeaveGroup:output_type -> conclave.v1.LeaveGroupResponse
-	6,  // 21: conclave.v1.PartitionService.YieldPartitions:output_type -> conclave.v1.YieldPartitionsResponse
-	8,  // 22: conclave.v1.PartitionService.BreakMembership:output_type -> conclave.v1.BreakMembershipResponse
-	12, // 23: conclave.v1.PartitionService.GetGroup:output_type -> conclave.v1.GetGroupResponse
-	14, // 24: conclave.v1.PartitionService.ListGroups:output_type -> conclave.v1.ListGroupsResponse
-	19, // [19:25] is the sub-list for method output_type
-	13, // [13:19] is the sub-list for method input_type
-	13, // [13:13] is the sub-list for extension type_name
-	13, // [13:13] is the sub-list for extension extendee
-	0,  // [0:13] is the sub-list for field type_name
+	18, // 0: conclave.v1.JoinGroupRequest.request_id:type_name -> conclave.v1.RequestId
+	19, // 1: conclave.v1.JoinGroupRequest.card:type_name -> conclave.v1.Card
+	20, // 2: conclave.v1.JoinGroupRequest.value:type_name -> conclave.v1.Value
+	18, // 3: conclave.v1.LeaveGroupRequest.request_id:type_name -> conclave.v1.RequestId
+	18, // 4: conclave.v1.YieldPartitionsRequest.request_id:type_name -> conclave.v1.RequestId
+	4,  // 5: conclave.v1.YieldPartitionsRequest.partitions:type_name -> conclave.v1.PartitionRange
+	18, // 6: conclave.v1.BreakMembershipRequest.request_id:type_name -> conclave.v1.RequestId
+	4,  // 7: conclave.v1.GroupMember.partitions:type_name -> conclave.v1.PartitionRange
+	4,  // 8: conclave.v1.GroupMember.surplus:type_name -> conclave.v1.PartitionRange
+	19, // 9: conclave.v1.GroupMember.card:type_name -> conclave.v1.Card
+	21, // 10: conclave.v1.GroupMember.asked:type_name -> google.protobuf.Timestamp
+	20, // 11: conclave.v1.GroupMember.value:type_name -> conclave.v1.Value
+	9,  // 12: conclave.v1.Group.members:type_name -> conclave.v1.GroupMember
+	10, // 13: conclave.v1.GetGroupResponse.group:type_name -> conclave.v1.Group
+	4,  // 14: conclave.v1.PartitionOwner.partitions:type_name -> conclave.v1.PartitionRange
+	20, // 15: conclave.v1.PartitionOwner.value:type_name -> conclave.v1.Value
+	19, // 16: conclave.v1.PartitionOwner.card:type_name -> conclave.v1.Card
+	14, // 17: conclave.v1.ObserveGroupResponse.owners:type_name -> conclave.v1.PartitionOwner
+	10, // 18: conclave.v1.ListGroupsResponse.groups:type_name -> conclave.v1.Group
+	0,  // 19: conclave.v1.PartitionService.JoinGroup:input_type -> conclave.v1.JoinGroupRequest
+	2,  // 20: conclave.v1.PartitionService.LeaveGroup:input_type -> conclave.v1.LeaveGroupRequest
+	5,  // 21: conclave.v1.PartitionService.YieldPartitions:input_type -> conclave.v1.YieldPartitionsRequest
+	7,  // 22: conclave.v1.PartitionService.BreakMembership:input_type -> conclave.v1.BreakMembershipRequest
+	11, // 23: conclave.v1.PartitionService.GetGroup:input_type -> conclave.v1.GetGroupRequest
+	13, // 24: conclave.v1.PartitionService.ObserveGroup:input_type -> conclave.v1.ObserveGroupRequest
+	16, // 25: conclave.v1.PartitionService.ListGroups:input_type -> conclave.v1.ListGroupsRequest
+	1,  // 26: conclave.v1.PartitionService.JoinGroup:output_type -> conclave.v1.JoinGroupResponse
+	3,  // 27: conclave.v1.PartitionService.LeaveGroup:output_type -> conclave.v1.LeaveGroupResponse
+	6,  // 28: conclave.v1.PartitionService.YieldPartitions:output_type -> conclave.v1.YieldPartitionsResponse
+	8,  // 29: conclave.v1.PartitionService.BreakMembership:output_type -> conclave.v1.BreakMembershipResponse
+	12, // 30: conclave.v1.PartitionService.GetGroup:output_type -> conclave.v1.GetGroupResponse
+	15, // 31: conclave.v1.PartitionService.ObserveGroup:output_type -> conclave.v1.ObserveGroupResponse
+	17, // 32: conclave.v1.PartitionService.ListGroups:output_type -> conclave.v1.ListGroupsResponse
+	26, // [26:33] is the sub-list for method output_type
+	19, // [19:26] is the sub-list for method input_type
+	19, // [19:19] is the sub-list for extension type_name
+	19, // [19:19] is the sub-list for extension extendee
+	0,  // [0:19] is the sub-list for field type_name
 }
 
 func init() { file_conclave_v1_partition_proto_init() }
@@ -1131,7 +1394,7 @@ func file_conclave_v1_partition_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_conclave_v1_partition_proto_rawDesc), len(file_conclave_v1_partition_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   15,
+			NumMessages:   18,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -953,7 +953,7 @@ type Grant struct {
 	Token int64 `protobuf:"varint,3,opt,name=token,proto3" json:"token,omitempty"`
 	// KIND_CLAIM only.
 	JobId uint64 `protobuf:"varint,4,opt,name=job_id,json=jobId,proto3" json:"job_id,omitempty"`
-	// KIND_MUTEX only: the slot of a shared hold.
+	// The slot of a shared hold. For partitions, 1 stands for the membership that had this share, whatever it has now.
 	Slot          uint32 `protobuf:"varint,5,opt,name=slot,proto3" json:"slot,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -157,6 +157,7 @@ export const listings: Partial<Record<ResourceKind, Listing>> = {
     columns: columnsOf("partition", "Group", [
       ["Partitions", "number", (g) => number(g.of)],
       ["Members", "number", (g) => number(g.size)],
+      ["Unowned", "number", (g) => number(g.unowned)],
     ]),
   },
   [ResourceKind.SERVICE]: {

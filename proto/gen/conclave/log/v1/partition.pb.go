@@ -92,6 +92,7 @@ type JoinGroup struct {
 	Weight        uint32 `protobuf:"varint,3,opt,name=weight,proto3" json:"weight,omitempty"`
 	LeaseId       int64  `protobuf:"varint,4,opt,name=lease_id,json=leaseId,proto3" json:"lease_id,omitempty"`
 	Card          *Card  `protobuf:"bytes,5,opt,name=card,proto3" json:"card,omitempty"`
+	Value         []byte `protobuf:"bytes,6,opt,name=value,proto3" json:"value,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -157,6 +158,13 @@ func (x *JoinGroup) GetLeaseId() int64 {
 func (x *JoinGroup) GetCard() *Card {
 	if x != nil {
 		return x.Card
+	}
+	return nil
+}
+
+func (x *JoinGroup) GetValue() []byte {
+	if x != nil {
+		return x.Value
 	}
 	return nil
 }
@@ -297,10 +305,12 @@ func (x *LeaveGroupResult) GetRefusal() *Refusal {
 
 // YieldPartitions lets go of some of a member's partitions.
 type YieldPartitions struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	LeaseId       int64                  `protobuf:"varint,2,opt,name=lease_id,json=leaseId,proto3" json:"lease_id,omitempty"`
-	Partitions    []*PartitionRange      `protobuf:"bytes,3,rep,name=partitions,proto3" json:"partitions,omitempty"`
+	state      protoimpl.MessageState `protogen:"open.v1"`
+	Name       string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	LeaseId    int64                  `protobuf:"varint,2,opt,name=lease_id,json=leaseId,proto3" json:"lease_id,omitempty"`
+	Partitions []*PartitionRange      `protobuf:"bytes,3,rep,name=partitions,proto3" json:"partitions,omitempty"`
+	// The member gives up its quota.
+	Leaving       bool `protobuf:"varint,4,opt,name=leaving,proto3" json:"leaving,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -354,6 +364,13 @@ func (x *YieldPartitions) GetPartitions() []*PartitionRange {
 		return x.Partitions
 	}
 	return nil
+}
+
+func (x *YieldPartitions) GetLeaving() bool {
+	if x != nil {
+		return x.Leaving
+	}
+	return false
 }
 
 type YieldPartitionsResult struct {
@@ -510,30 +527,32 @@ var File_conclave_log_v1_partition_proto protoreflect.FileDescriptor
 
 const file_conclave_log_v1_partition_proto_rawDesc = "" +
 	"\n" +
-	"\x1fconclave/log/v1/partition.proto\x12\x0fconclave.log.v1\x1a\x1bconclave/log/v1/types.proto\"P\n" +
+	"\x1fconclave/log/v1/partition.proto\x12\x0fconclave.log.v1\x1a\x1bconclave/log/v1/marks.proto\x1a\x1bconclave/log/v1/types.proto\"P\n" +
 	"\x0ePartitionRange\x12\x14\n" +
 	"\x05first\x18\x01 \x01(\rR\x05first\x12\x12\n" +
 	"\x04last\x18\x02 \x01(\rR\x04last\x12\x14\n" +
-	"\x05token\x18\x03 \x01(\x03R\x05token\"\x8d\x01\n" +
+	"\x05token\x18\x03 \x01(\x03R\x05token\"\xad\x01\n" +
 	"\tJoinGroup\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x0e\n" +
 	"\x02of\x18\x02 \x01(\rR\x02of\x12\x16\n" +
 	"\x06weight\x18\x03 \x01(\rR\x06weight\x12\x19\n" +
 	"\blease_id\x18\x04 \x01(\x03R\aleaseId\x12)\n" +
-	"\x04card\x18\x05 \x01(\v2\x15.conclave.log.v1.CardR\x04card\"\x11\n" +
+	"\x04card\x18\x05 \x01(\v2\x15.conclave.log.v1.CardR\x04card\x12\x1e\n" +
+	"\x05value\x18\x06 \x01(\fB\b\xaa\xf4\xbc\x8e\f\x02\b\x12R\x05value\"\x11\n" +
 	"\x0fJoinGroupResult\";\n" +
 	"\n" +
 	"LeaveGroup\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x19\n" +
 	"\blease_id\x18\x02 \x01(\x03R\aleaseId\"F\n" +
 	"\x10LeaveGroupResult\x122\n" +
-	"\arefusal\x18\x01 \x01(\v2\x18.conclave.log.v1.RefusalR\arefusal\"\x81\x01\n" +
+	"\arefusal\x18\x01 \x01(\v2\x18.conclave.log.v1.RefusalR\arefusal\"\xa5\x01\n" +
 	"\x0fYieldPartitions\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x19\n" +
 	"\blease_id\x18\x02 \x01(\x03R\aleaseId\x12?\n" +
 	"\n" +
 	"partitions\x18\x03 \x03(\v2\x1f.conclave.log.v1.PartitionRangeR\n" +
-	"partitions\"\x17\n" +
+	"partitions\x12\"\n" +
+	"\aleaving\x18\x04 \x01(\bB\b\xaa\xf4\xbc\x8e\f\x02\b\x12R\aleaving\"\x17\n" +
 	"\x15YieldPartitionsResult\"\x80\x01\n" +
 	"\x0fBreakMembership\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x19\n" +
@@ -586,6 +605,7 @@ func file_conclave_log_v1_partition_proto_init() {
 	if File_conclave_log_v1_partition_proto != nil {
 		return
 	}
+	file_conclave_log_v1_marks_proto_init()
 	file_conclave_log_v1_types_proto_init()
 	type x struct{}
 	out := protoimpl.TypeBuilder{

@@ -30,7 +30,13 @@ type GroupInfo struct {
 	Of   uint32 `protobuf:"varint,2,opt,name=of,proto3" json:"of,omitempty"`
 	Size int64  `protobuf:"varint,3,opt,name=size,proto3" json:"size,omitempty"`
 	// Of one group: its members, in the order in which they joined.
-	Members       []*GroupMember `protobuf:"bytes,4,rep,name=members,proto3" json:"members,omitempty"`
+	Members []*GroupMember `protobuf:"bytes,4,rep,name=members,proto3" json:"members,omitempty"`
+	// These are as in its record.
+	Generation    int64 `protobuf:"varint,5,opt,name=generation,proto3" json:"generation,omitempty"`
+	Unowned       int64 `protobuf:"varint,6,opt,name=unowned,proto3" json:"unowned,omitempty"`
+	UnownedMs     int64 `protobuf:"varint,7,opt,name=unowned_ms,json=unownedMs,proto3" json:"unowned_ms,omitempty"`
+	Surplus       int64 `protobuf:"varint,8,opt,name=surplus,proto3" json:"surplus,omitempty"`
+	AskedMs       int64 `protobuf:"varint,9,opt,name=asked_ms,json=askedMs,proto3" json:"asked_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -93,6 +99,41 @@ func (x *GroupInfo) GetMembers() []*GroupMember {
 	return nil
 }
 
+func (x *GroupInfo) GetGeneration() int64 {
+	if x != nil {
+		return x.Generation
+	}
+	return 0
+}
+
+func (x *GroupInfo) GetUnowned() int64 {
+	if x != nil {
+		return x.Unowned
+	}
+	return 0
+}
+
+func (x *GroupInfo) GetUnownedMs() int64 {
+	if x != nil {
+		return x.UnownedMs
+	}
+	return 0
+}
+
+func (x *GroupInfo) GetSurplus() int64 {
+	if x != nil {
+		return x.Surplus
+	}
+	return 0
+}
+
+func (x *GroupInfo) GetAskedMs() int64 {
+	if x != nil {
+		return x.AskedMs
+	}
+	return 0
+}
+
 // GroupMember is a member and its share.
 type GroupMember struct {
 	state      protoimpl.MessageState `protogen:"open.v1"`
@@ -105,7 +146,10 @@ type GroupMember struct {
 	ChangedRevision int64                `protobuf:"varint,6,opt,name=changed_revision,json=changedRevision,proto3" json:"changed_revision,omitempty"`
 	Card            *v1.Card             `protobuf:"bytes,7,opt,name=card,proto3" json:"card,omitempty"`
 	// When it was asked to let go of its surplus; 0: it has none.
-	AskedMs       int64 `protobuf:"varint,8,opt,name=asked_ms,json=askedMs,proto3" json:"asked_ms,omitempty"`
+	AskedMs int64  `protobuf:"varint,8,opt,name=asked_ms,json=askedMs,proto3" json:"asked_ms,omitempty"`
+	Value   []byte `protobuf:"bytes,9,opt,name=value,proto3" json:"value,omitempty"`
+	// Its guards fail, because it was broken or its session has ended.
+	Ended         bool `protobuf:"varint,10,opt,name=ended,proto3" json:"ended,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -196,12 +240,28 @@ func (x *GroupMember) GetAskedMs() int64 {
 	return 0
 }
 
+func (x *GroupMember) GetValue() []byte {
+	if x != nil {
+		return x.Value
+	}
+	return nil
+}
+
+func (x *GroupMember) GetEnded() bool {
+	if x != nil {
+		return x.Ended
+	}
+	return false
+}
+
 // GetGroup is a query for one group.
 type GetGroup struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Name  string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	// Only this member; 0: all.
-	LeaseId       int64 `protobuf:"varint,2,opt,name=lease_id,json=leaseId,proto3" json:"lease_id,omitempty"`
+	LeaseId int64 `protobuf:"varint,2,opt,name=lease_id,json=leaseId,proto3" json:"lease_id,omitempty"`
+	// Reject the query if the members have another number of partitions; 0: any.
+	Of            uint32 `protobuf:"varint,3,opt,name=of,proto3" json:"of,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -246,6 +306,13 @@ func (x *GetGroup) GetName() string {
 func (x *GetGroup) GetLeaseId() int64 {
 	if x != nil {
 		return x.LeaseId
+	}
+	return 0
+}
+
+func (x *GetGroup) GetOf() uint32 {
+	if x != nil {
+		return x.Of
 	}
 	return 0
 }
@@ -429,12 +496,20 @@ var File_conclave_query_v1_partition_proto protoreflect.FileDescriptor
 
 const file_conclave_query_v1_partition_proto_rawDesc = "" +
 	"\n" +
-	"!conclave/query/v1/partition.proto\x12\x11conclave.query.v1\x1a\x1fconclave/log/v1/partition.proto\x1a\x1bconclave/log/v1/types.proto\x1a\x1cconclave/query/v1/auth.proto\"}\n" +
+	"!conclave/query/v1/partition.proto\x12\x11conclave.query.v1\x1a\x1fconclave/log/v1/partition.proto\x1a\x1bconclave/log/v1/types.proto\x1a\x1cconclave/query/v1/auth.proto\"\x8b\x02\n" +
 	"\tGroupInfo\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x0e\n" +
 	"\x02of\x18\x02 \x01(\rR\x02of\x12\x12\n" +
 	"\x04size\x18\x03 \x01(\x03R\x04size\x128\n" +
-	"\amembers\x18\x04 \x03(\v2\x1e.conclave.query.v1.GroupMemberR\amembers\"\xc3\x02\n" +
+	"\amembers\x18\x04 \x03(\v2\x1e.conclave.query.v1.GroupMemberR\amembers\x12\x1e\n" +
+	"\n" +
+	"generation\x18\x05 \x01(\x03R\n" +
+	"generation\x12\x18\n" +
+	"\aunowned\x18\x06 \x01(\x03R\aunowned\x12\x1d\n" +
+	"\n" +
+	"unowned_ms\x18\a \x01(\x03R\tunownedMs\x12\x18\n" +
+	"\asurplus\x18\b \x01(\x03R\asurplus\x12\x19\n" +
+	"\basked_ms\x18\t \x01(\x03R\aaskedMs\"\xef\x02\n" +
 	"\vGroupMember\x12\x19\n" +
 	"\blease_id\x18\x01 \x01(\x03R\aleaseId\x12\x16\n" +
 	"\x06weight\x18\x02 \x01(\rR\x06weight\x12\x14\n" +
@@ -445,10 +520,14 @@ const file_conclave_query_v1_partition_proto_rawDesc = "" +
 	"\asurplus\x18\x05 \x03(\v2\x1f.conclave.log.v1.PartitionRangeR\asurplus\x12)\n" +
 	"\x10changed_revision\x18\x06 \x01(\x03R\x0fchangedRevision\x12)\n" +
 	"\x04card\x18\a \x01(\v2\x15.conclave.log.v1.CardR\x04card\x12\x19\n" +
-	"\basked_ms\x18\b \x01(\x03R\aaskedMs\"9\n" +
+	"\basked_ms\x18\b \x01(\x03R\aaskedMs\x12\x14\n" +
+	"\x05value\x18\t \x01(\fR\x05value\x12\x14\n" +
+	"\x05ended\x18\n" +
+	" \x01(\bR\x05ended\"I\n" +
 	"\bGetGroup\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x19\n" +
-	"\blease_id\x18\x02 \x01(\x03R\aleaseId\"Z\n" +
+	"\blease_id\x18\x02 \x01(\x03R\aleaseId\x12\x0e\n" +
+	"\x02of\x18\x03 \x01(\rR\x02of\"Z\n" +
 	"\x0eGetGroupResult\x122\n" +
 	"\x05group\x18\x01 \x01(\v2\x1c.conclave.query.v1.GroupInfoR\x05group\x12\x14\n" +
 	"\x05owner\x18\x02 \x01(\x04R\x05owner\"\x86\x01\n" +

@@ -50,6 +50,31 @@ func (m *GroupInfo) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.AskedMs != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.AskedMs))
+		i--
+		dAtA[i] = 0x48
+	}
+	if m.Surplus != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.Surplus))
+		i--
+		dAtA[i] = 0x40
+	}
+	if m.UnownedMs != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.UnownedMs))
+		i--
+		dAtA[i] = 0x38
+	}
+	if m.Unowned != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.Unowned))
+		i--
+		dAtA[i] = 0x30
+	}
+	if m.Generation != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.Generation))
+		i--
+		dAtA[i] = 0x28
+	}
 	if len(m.Members) > 0 {
 		for iNdEx := len(m.Members) - 1; iNdEx >= 0; iNdEx-- {
 			size, err := m.Members[iNdEx].MarshalToSizedBufferVT(dAtA[:i])
@@ -111,6 +136,23 @@ func (m *GroupMember) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 	if m.unknownFields != nil {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
+	}
+	if m.Ended {
+		i--
+		if m.Ended {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x50
+	}
+	if len(m.Value) > 0 {
+		i -= len(m.Value)
+		copy(dAtA[i:], m.Value)
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(len(m.Value)))
+		i--
+		dAtA[i] = 0x4a
 	}
 	if m.AskedMs != 0 {
 		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.AskedMs))
@@ -239,6 +281,11 @@ func (m *GetGroup) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 	if m.unknownFields != nil {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
+	}
+	if m.Of != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.Of))
+		i--
+		dAtA[i] = 0x18
 	}
 	if m.LeaseId != 0 {
 		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.LeaseId))
@@ -442,6 +489,21 @@ func (m *GroupInfo) SizeVT() (n int) {
 			n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
 		}
 	}
+	if m.Generation != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.Generation))
+	}
+	if m.Unowned != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.Unowned))
+	}
+	if m.UnownedMs != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.UnownedMs))
+	}
+	if m.Surplus != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.Surplus))
+	}
+	if m.AskedMs != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.AskedMs))
+	}
 	n += len(m.unknownFields)
 	return n
 }
@@ -501,6 +563,13 @@ func (m *GroupMember) SizeVT() (n int) {
 	if m.AskedMs != 0 {
 		n += 1 + protohelpers.SizeOfVarint(uint64(m.AskedMs))
 	}
+	l = len(m.Value)
+	if l > 0 {
+		n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
+	}
+	if m.Ended {
+		n += 2
+	}
 	n += len(m.unknownFields)
 	return n
 }
@@ -517,6 +586,9 @@ func (m *GetGroup) SizeVT() (n int) {
 	}
 	if m.LeaseId != 0 {
 		n += 1 + protohelpers.SizeOfVarint(uint64(m.LeaseId))
+	}
+	if m.Of != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.Of))
 	}
 	n += len(m.unknownFields)
 	return n
@@ -647,6 +719,46 @@ func (m *GroupInfo) UnmarshalVT(dAtA []byte) error {
 				return err
 			}
 			iNdEx = postIndex
+		case 5:
+			m.Generation = 0
+			value, next, bad := decode.Varint(dAtA, iNdEx, wire)
+			if bad != nil {
+				return bad
+			}
+			iNdEx = next
+			m.Generation = int64(value)
+		case 6:
+			m.Unowned = 0
+			value, next, bad := decode.Varint(dAtA, iNdEx, wire)
+			if bad != nil {
+				return bad
+			}
+			iNdEx = next
+			m.Unowned = int64(value)
+		case 7:
+			m.UnownedMs = 0
+			value, next, bad := decode.Varint(dAtA, iNdEx, wire)
+			if bad != nil {
+				return bad
+			}
+			iNdEx = next
+			m.UnownedMs = int64(value)
+		case 8:
+			m.Surplus = 0
+			value, next, bad := decode.Varint(dAtA, iNdEx, wire)
+			if bad != nil {
+				return bad
+			}
+			iNdEx = next
+			m.Surplus = int64(value)
+		case 9:
+			m.AskedMs = 0
+			value, next, bad := decode.Varint(dAtA, iNdEx, wire)
+			if bad != nil {
+				return bad
+			}
+			iNdEx = next
+			m.AskedMs = int64(value)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
@@ -797,6 +909,26 @@ func (m *GroupMember) UnmarshalVT(dAtA []byte) error {
 			}
 			iNdEx = next
 			m.AskedMs = int64(value)
+		case 9:
+			next, postIndex, bad := decode.Bytes(dAtA, iNdEx, wire)
+			if bad != nil {
+				return bad
+			}
+			iNdEx = next
+			m.Value = append(m.Value[:0], dAtA[iNdEx:postIndex]...)
+			if m.Value == nil {
+				m.Value = []byte{}
+			}
+			iNdEx = postIndex
+		case 10:
+			var v int
+			value, next, bad := decode.Varint(dAtA, iNdEx, wire)
+			if bad != nil {
+				return bad
+			}
+			iNdEx = next
+			v = int(value)
+			m.Ended = bool(v != 0)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
@@ -864,6 +996,14 @@ func (m *GetGroup) UnmarshalVT(dAtA []byte) error {
 			}
 			iNdEx = next
 			m.LeaseId = int64(value)
+		case 3:
+			m.Of = 0
+			value, next, bad := decode.Varint(dAtA, iNdEx, wire)
+			if bad != nil {
+				return bad
+			}
+			iNdEx = next
+			m.Of = uint32(value)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

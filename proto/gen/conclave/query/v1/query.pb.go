@@ -2055,6 +2055,7 @@ type Event struct {
 	//	*Event_System
 	//	*Event_HoldEnded
 	//	*Event_JobEnd
+	//	*Event_Group
 	Body          isEvent_Body `protobuf_oneof:"body"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2201,6 +2202,15 @@ func (x *Event) GetJobEnd() *JobEndEvent {
 	return nil
 }
 
+func (x *Event) GetGroup() *GroupEvent {
+	if x != nil {
+		if x, ok := x.Body.(*Event_Group); ok {
+			return x.Group
+		}
+	}
+	return nil
+}
+
 type isEvent_Body interface {
 	isEvent_Body()
 }
@@ -2247,6 +2257,10 @@ type Event_JobEnd struct {
 	JobEnd *JobEndEvent `protobuf:"bytes,19,opt,name=job_end,json=jobEnd,proto3,oneof"`
 }
 
+type Event_Group struct {
+	Group *GroupEvent `protobuf:"bytes,22,opt,name=group,proto3,oneof"`
+}
+
 func (*Event_Kv) isEvent_Body() {}
 
 func (*Event_Ticket) isEvent_Body() {}
@@ -2266,6 +2280,8 @@ func (*Event_System) isEvent_Body() {}
 func (*Event_HoldEnded) isEvent_Body() {}
 
 func (*Event_JobEnd) isEvent_Body() {}
+
+func (*Event_Group) isEvent_Body() {}
 
 // LostEvent reports a hold that ended without being released by its holder.
 type LostEvent struct {
@@ -2388,6 +2404,51 @@ func (x *LostEvent) GetUser() string {
 	return ""
 }
 
+// GroupEvent reports that partitions of a group may have another owner.
+type GroupEvent struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *GroupEvent) Reset() {
+	*x = GroupEvent{}
+	mi := &file_conclave_query_v1_query_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GroupEvent) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GroupEvent) ProtoMessage() {}
+
+func (x *GroupEvent) ProtoReflect() protoreflect.Message {
+	mi := &file_conclave_query_v1_query_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GroupEvent.ProtoReflect.Descriptor instead.
+func (*GroupEvent) Descriptor() ([]byte, []int) {
+	return file_conclave_query_v1_query_proto_rawDescGZIP(), []int{6}
+}
+
+func (x *GroupEvent) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
 // ElectionEvent has the new leader of an election, absent if nobody leads.
 type ElectionEvent struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -2399,7 +2460,7 @@ type ElectionEvent struct {
 
 func (x *ElectionEvent) Reset() {
 	*x = ElectionEvent{}
-	mi := &file_conclave_query_v1_query_proto_msgTypes[6]
+	mi := &file_conclave_query_v1_query_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2411,7 +2472,7 @@ func (x *ElectionEvent) String() string {
 func (*ElectionEvent) ProtoMessage() {}
 
 func (x *ElectionEvent) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_query_v1_query_proto_msgTypes[6]
+	mi := &file_conclave_query_v1_query_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2424,7 +2485,7 @@ func (x *ElectionEvent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ElectionEvent.ProtoReflect.Descriptor instead.
 func (*ElectionEvent) Descriptor() ([]byte, []int) {
-	return file_conclave_query_v1_query_proto_rawDescGZIP(), []int{6}
+	return file_conclave_query_v1_query_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *ElectionEvent) GetName() string {
@@ -2457,7 +2518,7 @@ type InstanceEvent struct {
 
 func (x *InstanceEvent) Reset() {
 	*x = InstanceEvent{}
-	mi := &file_conclave_query_v1_query_proto_msgTypes[7]
+	mi := &file_conclave_query_v1_query_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2469,7 +2530,7 @@ func (x *InstanceEvent) String() string {
 func (*InstanceEvent) ProtoMessage() {}
 
 func (x *InstanceEvent) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_query_v1_query_proto_msgTypes[7]
+	mi := &file_conclave_query_v1_query_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2482,7 +2543,7 @@ func (x *InstanceEvent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InstanceEvent.ProtoReflect.Descriptor instead.
 func (*InstanceEvent) Descriptor() ([]byte, []int) {
-	return file_conclave_query_v1_query_proto_rawDescGZIP(), []int{7}
+	return file_conclave_query_v1_query_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *InstanceEvent) GetInstance() *v1.Instance {
@@ -2530,7 +2591,7 @@ type LeaseEvent struct {
 
 func (x *LeaseEvent) Reset() {
 	*x = LeaseEvent{}
-	mi := &file_conclave_query_v1_query_proto_msgTypes[8]
+	mi := &file_conclave_query_v1_query_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2542,7 +2603,7 @@ func (x *LeaseEvent) String() string {
 func (*LeaseEvent) ProtoMessage() {}
 
 func (x *LeaseEvent) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_query_v1_query_proto_msgTypes[8]
+	mi := &file_conclave_query_v1_query_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2555,7 +2616,7 @@ func (x *LeaseEvent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaseEvent.ProtoReflect.Descriptor instead.
 func (*LeaseEvent) Descriptor() ([]byte, []int) {
-	return file_conclave_query_v1_query_proto_rawDescGZIP(), []int{8}
+	return file_conclave_query_v1_query_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *LeaseEvent) GetLeaseId() int64 {
@@ -2604,7 +2665,7 @@ type MutexEvent struct {
 
 func (x *MutexEvent) Reset() {
 	*x = MutexEvent{}
-	mi := &file_conclave_query_v1_query_proto_msgTypes[9]
+	mi := &file_conclave_query_v1_query_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2616,7 +2677,7 @@ func (x *MutexEvent) String() string {
 func (*MutexEvent) ProtoMessage() {}
 
 func (x *MutexEvent) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_query_v1_query_proto_msgTypes[9]
+	mi := &file_conclave_query_v1_query_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2629,7 +2690,7 @@ func (x *MutexEvent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MutexEvent.ProtoReflect.Descriptor instead.
 func (*MutexEvent) Descriptor() ([]byte, []int) {
-	return file_conclave_query_v1_query_proto_rawDescGZIP(), []int{9}
+	return file_conclave_query_v1_query_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *MutexEvent) GetName() string {
@@ -2662,7 +2723,7 @@ type SystemEvent struct {
 
 func (x *SystemEvent) Reset() {
 	*x = SystemEvent{}
-	mi := &file_conclave_query_v1_query_proto_msgTypes[10]
+	mi := &file_conclave_query_v1_query_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2674,7 +2735,7 @@ func (x *SystemEvent) String() string {
 func (*SystemEvent) ProtoMessage() {}
 
 func (x *SystemEvent) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_query_v1_query_proto_msgTypes[10]
+	mi := &file_conclave_query_v1_query_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2687,7 +2748,7 @@ func (x *SystemEvent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SystemEvent.ProtoReflect.Descriptor instead.
 func (*SystemEvent) Descriptor() ([]byte, []int) {
-	return file_conclave_query_v1_query_proto_rawDescGZIP(), []int{10}
+	return file_conclave_query_v1_query_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *SystemEvent) GetNamespace() *v1.Namespace {
@@ -2889,7 +2950,7 @@ const file_conclave_query_v1_query_proto_rawDesc = "" +
 	"\x05token\x18\x03 \x01(\x03R\x05token\x12/\n" +
 	"\x04jobs\x18\x04 \x03(\v2\x1b.conclave.log.v1.ClaimedJobR\x04jobs\x12\x16\n" +
 	"\x06detail\x18\x05 \x01(\tR\x06detail\x12\x14\n" +
-	"\x05slots\x18\x06 \x03(\rR\x05slots\"\x8c\x05\n" +
+	"\x05slots\x18\x06 \x03(\rR\x05slots\"\xc3\x05\n" +
 	"\x05Event\x12!\n" +
 	"\fnamespace_id\x18\x01 \x01(\rR\vnamespaceId\x12\x1a\n" +
 	"\brevision\x18\x02 \x01(\x03R\brevision\x12,\n" +
@@ -2904,7 +2965,8 @@ const file_conclave_query_v1_query_proto_rawDesc = "" +
 	"\x06system\x18\x11 \x01(\v2\x1e.conclave.query.v1.SystemEventH\x00R\x06system\x12=\n" +
 	"\n" +
 	"hold_ended\x18\x12 \x01(\v2\x1c.conclave.query.v1.EndedHoldH\x00R\tholdEnded\x129\n" +
-	"\ajob_end\x18\x13 \x01(\v2\x1e.conclave.query.v1.JobEndEventH\x00R\x06jobEndB\x06\n" +
+	"\ajob_end\x18\x13 \x01(\v2\x1e.conclave.query.v1.JobEndEventH\x00R\x06jobEnd\x125\n" +
+	"\x05group\x18\x16 \x01(\v2\x1d.conclave.query.v1.GroupEventH\x00R\x05groupB\x06\n" +
 	"\x04body\"\x82\x03\n" +
 	"\tLostEvent\x125\n" +
 	"\x04kind\x18\x01 \x01(\x0e2!.conclave.query.v1.LostEvent.KindR\x04kind\x12\x12\n" +
@@ -2926,7 +2988,10 @@ const file_conclave_query_v1_query_proto_rawDesc = "" +
 	"\n" +
 	"KIND_CLAIM\x10\x03\x12\x10\n" +
 	"\fKIND_BARRIER\x10\x04\x12\x13\n" +
-	"\x0fKIND_PARTITIONS\x10\x05\"V\n" +
+	"\x0fKIND_PARTITIONS\x10\x05\" \n" +
+	"\n" +
+	"GroupEvent\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\"V\n" +
 	"\rElectionEvent\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x121\n" +
 	"\x06leader\x18\x02 \x01(\v2\x19.conclave.query.v1.LeaderR\x06leader\"\x95\x01\n" +
@@ -2969,7 +3034,7 @@ func file_conclave_query_v1_query_proto_rawDescGZIP() []byte {
 }
 
 var file_conclave_query_v1_query_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_conclave_query_v1_query_proto_msgTypes = make([]protoimpl.MessageInfo, 11)
+var file_conclave_query_v1_query_proto_msgTypes = make([]protoimpl.MessageInfo, 12)
 var file_conclave_query_v1_query_proto_goTypes = []any{
 	(LostEvent_Kind)(0),            // 0: conclave.query.v1.LostEvent.Kind
 	(*Query)(nil),                  // 1: conclave.query.v1.Query
@@ -2978,254 +3043,256 @@ var file_conclave_query_v1_query_proto_goTypes = []any{
 	(*TicketEvent)(nil),            // 4: conclave.query.v1.TicketEvent
 	(*Event)(nil),                  // 5: conclave.query.v1.Event
 	(*LostEvent)(nil),              // 6: conclave.query.v1.LostEvent
-	(*ElectionEvent)(nil),          // 7: conclave.query.v1.ElectionEvent
-	(*InstanceEvent)(nil),          // 8: conclave.query.v1.InstanceEvent
-	(*LeaseEvent)(nil),             // 9: conclave.query.v1.LeaseEvent
-	(*MutexEvent)(nil),             // 10: conclave.query.v1.MutexEvent
-	(*SystemEvent)(nil),            // 11: conclave.query.v1.SystemEvent
-	(*v1.Range)(nil),               // 12: conclave.log.v1.Range
-	(*v1.Txn)(nil),                 // 13: conclave.log.v1.Txn
-	(*HashKeys)(nil),               // 14: conclave.query.v1.HashKeys
-	(*CountKeys)(nil),              // 15: conclave.query.v1.CountKeys
-	(*ListKeys)(nil),               // 16: conclave.query.v1.ListKeys
-	(*GetKeyHistory)(nil),          // 17: conclave.query.v1.GetKeyHistory
-	(*DiffKeys)(nil),               // 18: conclave.query.v1.DiffKeys
-	(*GetLease)(nil),               // 19: conclave.query.v1.GetLease
-	(*ListLeases)(nil),             // 20: conclave.query.v1.ListLeases
-	(*ListWaits)(nil),              // 21: conclave.query.v1.ListWaits
-	(*CountLeases)(nil),            // 22: conclave.query.v1.CountLeases
-	(*ListPossessions)(nil),        // 23: conclave.query.v1.ListPossessions
-	(*CheckRelease)(nil),           // 24: conclave.query.v1.CheckRelease
-	(*GetMutex)(nil),               // 25: conclave.query.v1.GetMutex
-	(*ListMutexes)(nil),            // 26: conclave.query.v1.ListMutexes
-	(*GetWaitGraph)(nil),           // 27: conclave.query.v1.GetWaitGraph
-	(*ListHolds)(nil),              // 28: conclave.query.v1.ListHolds
-	(*GetElection)(nil),            // 29: conclave.query.v1.GetElection
-	(*ListElections)(nil),          // 30: conclave.query.v1.ListElections
-	(*GetJob)(nil),                 // 31: conclave.query.v1.GetJob
-	(*PeekJobs)(nil),               // 32: conclave.query.v1.PeekJobs
-	(*GetQueue)(nil),               // 33: conclave.query.v1.GetQueue
-	(*ListQueues)(nil),             // 34: conclave.query.v1.ListQueues
-	(*SearchJobs)(nil),             // 35: conclave.query.v1.SearchJobs
-	(*GroupDeadJobs)(nil),          // 36: conclave.query.v1.GroupDeadJobs
-	(*ListWorkers)(nil),            // 37: conclave.query.v1.ListWorkers
-	(*ListLanes)(nil),              // 38: conclave.query.v1.ListLanes
-	(*GetJobOutcome)(nil),          // 39: conclave.query.v1.GetJobOutcome
-	(*ListInstances)(nil),          // 40: conclave.query.v1.ListInstances
-	(*ListServices)(nil),           // 41: conclave.query.v1.ListServices
-	(*ListNodes)(nil),              // 42: conclave.query.v1.ListNodes
-	(*ListNamespaces)(nil),         // 43: conclave.query.v1.ListNamespaces
-	(*GetPlacement)(nil),           // 44: conclave.query.v1.GetPlacement
-	(*GetUsage)(nil),               // 45: conclave.query.v1.GetUsage
-	(*FindRequest)(nil),            // 46: conclave.query.v1.FindRequest
-	(*GetStatus)(nil),              // 47: conclave.query.v1.GetStatus
-	(*GetRights)(nil),              // 48: conclave.query.v1.GetRights
-	(*GetHead)(nil),                // 49: conclave.query.v1.GetHead
-	(*GetImport)(nil),              // 50: conclave.query.v1.GetImport
-	(*ExportKeys)(nil),             // 51: conclave.query.v1.ExportKeys
-	(*GetRate)(nil),                // 52: conclave.query.v1.GetRate
-	(*ListRates)(nil),              // 53: conclave.query.v1.ListRates
-	(*GetCounter)(nil),             // 54: conclave.query.v1.GetCounter
-	(*ListCounters)(nil),           // 55: conclave.query.v1.ListCounters
-	(*GetBarrier)(nil),             // 56: conclave.query.v1.GetBarrier
-	(*ListBarriers)(nil),           // 57: conclave.query.v1.ListBarriers
-	(*GetSchedule)(nil),            // 58: conclave.query.v1.GetSchedule
-	(*ListSchedules)(nil),          // 59: conclave.query.v1.ListSchedules
-	(*ListDueSchedules)(nil),       // 60: conclave.query.v1.ListDueSchedules
-	(*GetGroup)(nil),               // 61: conclave.query.v1.GetGroup
-	(*ListGroups)(nil),             // 62: conclave.query.v1.ListGroups
-	(*v1.Refusal)(nil),             // 63: conclave.log.v1.Refusal
-	(*v1.RangeResult)(nil),         // 64: conclave.log.v1.RangeResult
-	(*v1.TxnResult)(nil),           // 65: conclave.log.v1.TxnResult
-	(*HashKeysResult)(nil),         // 66: conclave.query.v1.HashKeysResult
-	(*CountKeysResult)(nil),        // 67: conclave.query.v1.CountKeysResult
-	(*ListKeysResult)(nil),         // 68: conclave.query.v1.ListKeysResult
-	(*GetKeyHistoryResult)(nil),    // 69: conclave.query.v1.GetKeyHistoryResult
-	(*DiffKeysResult)(nil),         // 70: conclave.query.v1.DiffKeysResult
-	(*GetLeaseResult)(nil),         // 71: conclave.query.v1.GetLeaseResult
-	(*ListLeasesResult)(nil),       // 72: conclave.query.v1.ListLeasesResult
-	(*ListWaitsResult)(nil),        // 73: conclave.query.v1.ListWaitsResult
-	(*CountLeasesResult)(nil),      // 74: conclave.query.v1.CountLeasesResult
-	(*ListPossessionsResult)(nil),  // 75: conclave.query.v1.ListPossessionsResult
-	(*CheckReleaseResult)(nil),     // 76: conclave.query.v1.CheckReleaseResult
-	(*GetMutexResult)(nil),         // 77: conclave.query.v1.GetMutexResult
-	(*ListMutexesResult)(nil),      // 78: conclave.query.v1.ListMutexesResult
-	(*GetWaitGraphResult)(nil),     // 79: conclave.query.v1.GetWaitGraphResult
-	(*ListHoldsResult)(nil),        // 80: conclave.query.v1.ListHoldsResult
-	(*GetElectionResult)(nil),      // 81: conclave.query.v1.GetElectionResult
-	(*ListElectionsResult)(nil),    // 82: conclave.query.v1.ListElectionsResult
-	(*GetJobResult)(nil),           // 83: conclave.query.v1.GetJobResult
-	(*PeekJobsResult)(nil),         // 84: conclave.query.v1.PeekJobsResult
-	(*GetQueueResult)(nil),         // 85: conclave.query.v1.GetQueueResult
-	(*ListQueuesResult)(nil),       // 86: conclave.query.v1.ListQueuesResult
-	(*SearchJobsResult)(nil),       // 87: conclave.query.v1.SearchJobsResult
-	(*GroupDeadJobsResult)(nil),    // 88: conclave.query.v1.GroupDeadJobsResult
-	(*ListWorkersResult)(nil),      // 89: conclave.query.v1.ListWorkersResult
-	(*ListLanesResult)(nil),        // 90: conclave.query.v1.ListLanesResult
-	(*GetJobOutcomeResult)(nil),    // 91: conclave.query.v1.GetJobOutcomeResult
-	(*ListInstancesResult)(nil),    // 92: conclave.query.v1.ListInstancesResult
-	(*ListServicesResult)(nil),     // 93: conclave.query.v1.ListServicesResult
-	(*ListNodesResult)(nil),        // 94: conclave.query.v1.ListNodesResult
-	(*ListNamespacesResult)(nil),   // 95: conclave.query.v1.ListNamespacesResult
-	(*GetPlacementResult)(nil),     // 96: conclave.query.v1.GetPlacementResult
-	(*GetUsageResult)(nil),         // 97: conclave.query.v1.GetUsageResult
-	(*FindRequestResult)(nil),      // 98: conclave.query.v1.FindRequestResult
-	(*GetStatusResult)(nil),        // 99: conclave.query.v1.GetStatusResult
-	(*Rights)(nil),                 // 100: conclave.query.v1.Rights
-	(*GetHeadResult)(nil),          // 101: conclave.query.v1.GetHeadResult
-	(*GetImportResult)(nil),        // 102: conclave.query.v1.GetImportResult
-	(*ExportKeysResult)(nil),       // 103: conclave.query.v1.ExportKeysResult
-	(*GetRateResult)(nil),          // 104: conclave.query.v1.GetRateResult
-	(*ListRatesResult)(nil),        // 105: conclave.query.v1.ListRatesResult
-	(*GetCounterResult)(nil),       // 106: conclave.query.v1.GetCounterResult
-	(*ListCountersResult)(nil),     // 107: conclave.query.v1.ListCountersResult
-	(*GetBarrierResult)(nil),       // 108: conclave.query.v1.GetBarrierResult
-	(*ListBarriersResult)(nil),     // 109: conclave.query.v1.ListBarriersResult
-	(*GetScheduleResult)(nil),      // 110: conclave.query.v1.GetScheduleResult
-	(*ListSchedulesResult)(nil),    // 111: conclave.query.v1.ListSchedulesResult
-	(*ListDueSchedulesResult)(nil), // 112: conclave.query.v1.ListDueSchedulesResult
-	(*GetGroupResult)(nil),         // 113: conclave.query.v1.GetGroupResult
-	(*ListGroupsResult)(nil),       // 114: conclave.query.v1.ListGroupsResult
-	(v1.TicketOutcome)(0),          // 115: conclave.log.v1.TicketOutcome
-	(*v1.ClaimedJob)(nil),          // 116: conclave.log.v1.ClaimedJob
-	(*KVEvent)(nil),                // 117: conclave.query.v1.KVEvent
-	(*EndedHold)(nil),              // 118: conclave.query.v1.EndedHold
-	(*JobEndEvent)(nil),            // 119: conclave.query.v1.JobEndEvent
-	(*Leader)(nil),                 // 120: conclave.query.v1.Leader
-	(*v1.Instance)(nil),            // 121: conclave.log.v1.Instance
-	(*MutexHold)(nil),              // 122: conclave.query.v1.MutexHold
-	(*v1.Namespace)(nil),           // 123: conclave.log.v1.Namespace
-	(*v1.Node)(nil),                // 124: conclave.log.v1.Node
+	(*GroupEvent)(nil),             // 7: conclave.query.v1.GroupEvent
+	(*ElectionEvent)(nil),          // 8: conclave.query.v1.ElectionEvent
+	(*InstanceEvent)(nil),          // 9: conclave.query.v1.InstanceEvent
+	(*LeaseEvent)(nil),             // 10: conclave.query.v1.LeaseEvent
+	(*MutexEvent)(nil),             // 11: conclave.query.v1.MutexEvent
+	(*SystemEvent)(nil),            // 12: conclave.query.v1.SystemEvent
+	(*v1.Range)(nil),               // 13: conclave.log.v1.Range
+	(*v1.Txn)(nil),                 // 14: conclave.log.v1.Txn
+	(*HashKeys)(nil),               // 15: conclave.query.v1.HashKeys
+	(*CountKeys)(nil),              // 16: conclave.query.v1.CountKeys
+	(*ListKeys)(nil),               // 17: conclave.query.v1.ListKeys
+	(*GetKeyHistory)(nil),          // 18: conclave.query.v1.GetKeyHistory
+	(*DiffKeys)(nil),               // 19: conclave.query.v1.DiffKeys
+	(*GetLease)(nil),               // 20: conclave.query.v1.GetLease
+	(*ListLeases)(nil),             // 21: conclave.query.v1.ListLeases
+	(*ListWaits)(nil),              // 22: conclave.query.v1.ListWaits
+	(*CountLeases)(nil),            // 23: conclave.query.v1.CountLeases
+	(*ListPossessions)(nil),        // 24: conclave.query.v1.ListPossessions
+	(*CheckRelease)(nil),           // 25: conclave.query.v1.CheckRelease
+	(*GetMutex)(nil),               // 26: conclave.query.v1.GetMutex
+	(*ListMutexes)(nil),            // 27: conclave.query.v1.ListMutexes
+	(*GetWaitGraph)(nil),           // 28: conclave.query.v1.GetWaitGraph
+	(*ListHolds)(nil),              // 29: conclave.query.v1.ListHolds
+	(*GetElection)(nil),            // 30: conclave.query.v1.GetElection
+	(*ListElections)(nil),          // 31: conclave.query.v1.ListElections
+	(*GetJob)(nil),                 // 32: conclave.query.v1.GetJob
+	(*PeekJobs)(nil),               // 33: conclave.query.v1.PeekJobs
+	(*GetQueue)(nil),               // 34: conclave.query.v1.GetQueue
+	(*ListQueues)(nil),             // 35: conclave.query.v1.ListQueues
+	(*SearchJobs)(nil),             // 36: conclave.query.v1.SearchJobs
+	(*GroupDeadJobs)(nil),          // 37: conclave.query.v1.GroupDeadJobs
+	(*ListWorkers)(nil),            // 38: conclave.query.v1.ListWorkers
+	(*ListLanes)(nil),              // 39: conclave.query.v1.ListLanes
+	(*GetJobOutcome)(nil),          // 40: conclave.query.v1.GetJobOutcome
+	(*ListInstances)(nil),          // 41: conclave.query.v1.ListInstances
+	(*ListServices)(nil),           // 42: conclave.query.v1.ListServices
+	(*ListNodes)(nil),              // 43: conclave.query.v1.ListNodes
+	(*ListNamespaces)(nil),         // 44: conclave.query.v1.ListNamespaces
+	(*GetPlacement)(nil),           // 45: conclave.query.v1.GetPlacement
+	(*GetUsage)(nil),               // 46: conclave.query.v1.GetUsage
+	(*FindRequest)(nil),            // 47: conclave.query.v1.FindRequest
+	(*GetStatus)(nil),              // 48: conclave.query.v1.GetStatus
+	(*GetRights)(nil),              // 49: conclave.query.v1.GetRights
+	(*GetHead)(nil),                // 50: conclave.query.v1.GetHead
+	(*GetImport)(nil),              // 51: conclave.query.v1.GetImport
+	(*ExportKeys)(nil),             // 52: conclave.query.v1.ExportKeys
+	(*GetRate)(nil),                // 53: conclave.query.v1.GetRate
+	(*ListRates)(nil),              // 54: conclave.query.v1.ListRates
+	(*GetCounter)(nil),             // 55: conclave.query.v1.GetCounter
+	(*ListCounters)(nil),           // 56: conclave.query.v1.ListCounters
+	(*GetBarrier)(nil),             // 57: conclave.query.v1.GetBarrier
+	(*ListBarriers)(nil),           // 58: conclave.query.v1.ListBarriers
+	(*GetSchedule)(nil),            // 59: conclave.query.v1.GetSchedule
+	(*ListSchedules)(nil),          // 60: conclave.query.v1.ListSchedules
+	(*ListDueSchedules)(nil),       // 61: conclave.query.v1.ListDueSchedules
+	(*GetGroup)(nil),               // 62: conclave.query.v1.GetGroup
+	(*ListGroups)(nil),             // 63: conclave.query.v1.ListGroups
+	(*v1.Refusal)(nil),             // 64: conclave.log.v1.Refusal
+	(*v1.RangeResult)(nil),         // 65: conclave.log.v1.RangeResult
+	(*v1.TxnResult)(nil),           // 66: conclave.log.v1.TxnResult
+	(*HashKeysResult)(nil),         // 67: conclave.query.v1.HashKeysResult
+	(*CountKeysResult)(nil),        // 68: conclave.query.v1.CountKeysResult
+	(*ListKeysResult)(nil),         // 69: conclave.query.v1.ListKeysResult
+	(*GetKeyHistoryResult)(nil),    // 70: conclave.query.v1.GetKeyHistoryResult
+	(*DiffKeysResult)(nil),         // 71: conclave.query.v1.DiffKeysResult
+	(*GetLeaseResult)(nil),         // 72: conclave.query.v1.GetLeaseResult
+	(*ListLeasesResult)(nil),       // 73: conclave.query.v1.ListLeasesResult
+	(*ListWaitsResult)(nil),        // 74: conclave.query.v1.ListWaitsResult
+	(*CountLeasesResult)(nil),      // 75: conclave.query.v1.CountLeasesResult
+	(*ListPossessionsResult)(nil),  // 76: conclave.query.v1.ListPossessionsResult
+	(*CheckReleaseResult)(nil),     // 77: conclave.query.v1.CheckReleaseResult
+	(*GetMutexResult)(nil),         // 78: conclave.query.v1.GetMutexResult
+	(*ListMutexesResult)(nil),      // 79: conclave.query.v1.ListMutexesResult
+	(*GetWaitGraphResult)(nil),     // 80: conclave.query.v1.GetWaitGraphResult
+	(*ListHoldsResult)(nil),        // 81: conclave.query.v1.ListHoldsResult
+	(*GetElectionResult)(nil),      // 82: conclave.query.v1.GetElectionResult
+	(*ListElectionsResult)(nil),    // 83: conclave.query.v1.ListElectionsResult
+	(*GetJobResult)(nil),           // 84: conclave.query.v1.GetJobResult
+	(*PeekJobsResult)(nil),         // 85: conclave.query.v1.PeekJobsResult
+	(*GetQueueResult)(nil),         // 86: conclave.query.v1.GetQueueResult
+	(*ListQueuesResult)(nil),       // 87: conclave.query.v1.ListQueuesResult
+	(*SearchJobsResult)(nil),       // 88: conclave.query.v1.SearchJobsResult
+	(*GroupDeadJobsResult)(nil),    // 89: conclave.query.v1.GroupDeadJobsResult
+	(*ListWorkersResult)(nil),      // 90: conclave.query.v1.ListWorkersResult
+	(*ListLanesResult)(nil),        // 91: conclave.query.v1.ListLanesResult
+	(*GetJobOutcomeResult)(nil),    // 92: conclave.query.v1.GetJobOutcomeResult
+	(*ListInstancesResult)(nil),    // 93: conclave.query.v1.ListInstancesResult
+	(*ListServicesResult)(nil),     // 94: conclave.query.v1.ListServicesResult
+	(*ListNodesResult)(nil),        // 95: conclave.query.v1.ListNodesResult
+	(*ListNamespacesResult)(nil),   // 96: conclave.query.v1.ListNamespacesResult
+	(*GetPlacementResult)(nil),     // 97: conclave.query.v1.GetPlacementResult
+	(*GetUsageResult)(nil),         // 98: conclave.query.v1.GetUsageResult
+	(*FindRequestResult)(nil),      // 99: conclave.query.v1.FindRequestResult
+	(*GetStatusResult)(nil),        // 100: conclave.query.v1.GetStatusResult
+	(*Rights)(nil),                 // 101: conclave.query.v1.Rights
+	(*GetHeadResult)(nil),          // 102: conclave.query.v1.GetHeadResult
+	(*GetImportResult)(nil),        // 103: conclave.query.v1.GetImportResult
+	(*ExportKeysResult)(nil),       // 104: conclave.query.v1.ExportKeysResult
+	(*GetRateResult)(nil),          // 105: conclave.query.v1.GetRateResult
+	(*ListRatesResult)(nil),        // 106: conclave.query.v1.ListRatesResult
+	(*GetCounterResult)(nil),       // 107: conclave.query.v1.GetCounterResult
+	(*ListCountersResult)(nil),     // 108: conclave.query.v1.ListCountersResult
+	(*GetBarrierResult)(nil),       // 109: conclave.query.v1.GetBarrierResult
+	(*ListBarriersResult)(nil),     // 110: conclave.query.v1.ListBarriersResult
+	(*GetScheduleResult)(nil),      // 111: conclave.query.v1.GetScheduleResult
+	(*ListSchedulesResult)(nil),    // 112: conclave.query.v1.ListSchedulesResult
+	(*ListDueSchedulesResult)(nil), // 113: conclave.query.v1.ListDueSchedulesResult
+	(*GetGroupResult)(nil),         // 114: conclave.query.v1.GetGroupResult
+	(*ListGroupsResult)(nil),       // 115: conclave.query.v1.ListGroupsResult
+	(v1.TicketOutcome)(0),          // 116: conclave.log.v1.TicketOutcome
+	(*v1.ClaimedJob)(nil),          // 117: conclave.log.v1.ClaimedJob
+	(*KVEvent)(nil),                // 118: conclave.query.v1.KVEvent
+	(*EndedHold)(nil),              // 119: conclave.query.v1.EndedHold
+	(*JobEndEvent)(nil),            // 120: conclave.query.v1.JobEndEvent
+	(*Leader)(nil),                 // 121: conclave.query.v1.Leader
+	(*v1.Instance)(nil),            // 122: conclave.log.v1.Instance
+	(*MutexHold)(nil),              // 123: conclave.query.v1.MutexHold
+	(*v1.Namespace)(nil),           // 124: conclave.log.v1.Namespace
+	(*v1.Node)(nil),                // 125: conclave.log.v1.Node
 }
 var file_conclave_query_v1_query_proto_depIdxs = []int32{
-	12,  // 0: conclave.query.v1.Query.range:type_name -> conclave.log.v1.Range
-	13,  // 1: conclave.query.v1.Query.read_txn:type_name -> conclave.log.v1.Txn
-	14,  // 2: conclave.query.v1.Query.hash_keys:type_name -> conclave.query.v1.HashKeys
-	15,  // 3: conclave.query.v1.Query.count_keys:type_name -> conclave.query.v1.CountKeys
-	16,  // 4: conclave.query.v1.Query.list_keys:type_name -> conclave.query.v1.ListKeys
-	17,  // 5: conclave.query.v1.Query.get_key_history:type_name -> conclave.query.v1.GetKeyHistory
-	18,  // 6: conclave.query.v1.Query.diff_keys:type_name -> conclave.query.v1.DiffKeys
-	19,  // 7: conclave.query.v1.Query.get_lease:type_name -> conclave.query.v1.GetLease
-	20,  // 8: conclave.query.v1.Query.list_leases:type_name -> conclave.query.v1.ListLeases
-	21,  // 9: conclave.query.v1.Query.list_waits:type_name -> conclave.query.v1.ListWaits
-	22,  // 10: conclave.query.v1.Query.count_leases:type_name -> conclave.query.v1.CountLeases
-	23,  // 11: conclave.query.v1.Query.list_possessions:type_name -> conclave.query.v1.ListPossessions
-	24,  // 12: conclave.query.v1.Query.check_release:type_name -> conclave.query.v1.CheckRelease
-	25,  // 13: conclave.query.v1.Query.get_mutex:type_name -> conclave.query.v1.GetMutex
-	26,  // 14: conclave.query.v1.Query.list_mutexes:type_name -> conclave.query.v1.ListMutexes
-	27,  // 15: conclave.query.v1.Query.get_wait_graph:type_name -> conclave.query.v1.GetWaitGraph
-	28,  // 16: conclave.query.v1.Query.list_holds:type_name -> conclave.query.v1.ListHolds
-	29,  // 17: conclave.query.v1.Query.get_election:type_name -> conclave.query.v1.GetElection
-	30,  // 18: conclave.query.v1.Query.list_elections:type_name -> conclave.query.v1.ListElections
-	31,  // 19: conclave.query.v1.Query.get_job:type_name -> conclave.query.v1.GetJob
-	32,  // 20: conclave.query.v1.Query.peek_jobs:type_name -> conclave.query.v1.PeekJobs
-	33,  // 21: conclave.query.v1.Query.get_queue:type_name -> conclave.query.v1.GetQueue
-	34,  // 22: conclave.query.v1.Query.list_queues:type_name -> conclave.query.v1.ListQueues
-	35,  // 23: conclave.query.v1.Query.search_jobs:type_name -> conclave.query.v1.SearchJobs
-	36,  // 24: conclave.query.v1.Query.group_dead_jobs:type_name -> conclave.query.v1.GroupDeadJobs
-	37,  // 25: conclave.query.v1.Query.list_workers:type_name -> conclave.query.v1.ListWorkers
-	38,  // 26: conclave.query.v1.Query.list_lanes:type_name -> conclave.query.v1.ListLanes
-	39,  // 27: conclave.query.v1.Query.get_job_outcome:type_name -> conclave.query.v1.GetJobOutcome
-	40,  // 28: conclave.query.v1.Query.list_instances:type_name -> conclave.query.v1.ListInstances
-	41,  // 29: conclave.query.v1.Query.list_services:type_name -> conclave.query.v1.ListServices
-	42,  // 30: conclave.query.v1.Query.list_nodes:type_name -> conclave.query.v1.ListNodes
-	43,  // 31: conclave.query.v1.Query.list_namespaces:type_name -> conclave.query.v1.ListNamespaces
-	44,  // 32: conclave.query.v1.Query.get_placement:type_name -> conclave.query.v1.GetPlacement
-	45,  // 33: conclave.query.v1.Query.get_usage:type_name -> conclave.query.v1.GetUsage
-	46,  // 34: conclave.query.v1.Query.find_request:type_name -> conclave.query.v1.FindRequest
-	47,  // 35: conclave.query.v1.Query.get_status:type_name -> conclave.query.v1.GetStatus
-	48,  // 36: conclave.query.v1.Query.get_rights:type_name -> conclave.query.v1.GetRights
-	49,  // 37: conclave.query.v1.Query.get_head:type_name -> conclave.query.v1.GetHead
+	13,  // 0: conclave.query.v1.Query.range:type_name -> conclave.log.v1.Range
+	14,  // 1: conclave.query.v1.Query.read_txn:type_name -> conclave.log.v1.Txn
+	15,  // 2: conclave.query.v1.Query.hash_keys:type_name -> conclave.query.v1.HashKeys
+	16,  // 3: conclave.query.v1.Query.count_keys:type_name -> conclave.query.v1.CountKeys
+	17,  // 4: conclave.query.v1.Query.list_keys:type_name -> conclave.query.v1.ListKeys
+	18,  // 5: conclave.query.v1.Query.get_key_history:type_name -> conclave.query.v1.GetKeyHistory
+	19,  // 6: conclave.query.v1.Query.diff_keys:type_name -> conclave.query.v1.DiffKeys
+	20,  // 7: conclave.query.v1.Query.get_lease:type_name -> conclave.query.v1.GetLease
+	21,  // 8: conclave.query.v1.Query.list_leases:type_name -> conclave.query.v1.ListLeases
+	22,  // 9: conclave.query.v1.Query.list_waits:type_name -> conclave.query.v1.ListWaits
+	23,  // 10: conclave.query.v1.Query.count_leases:type_name -> conclave.query.v1.CountLeases
+	24,  // 11: conclave.query.v1.Query.list_possessions:type_name -> conclave.query.v1.ListPossessions
+	25,  // 12: conclave.query.v1.Query.check_release:type_name -> conclave.query.v1.CheckRelease
+	26,  // 13: conclave.query.v1.Query.get_mutex:type_name -> conclave.query.v1.GetMutex
+	27,  // 14: conclave.query.v1.Query.list_mutexes:type_name -> conclave.query.v1.ListMutexes
+	28,  // 15: conclave.query.v1.Query.get_wait_graph:type_name -> conclave.query.v1.GetWaitGraph
+	29,  // 16: conclave.query.v1.Query.list_holds:type_name -> conclave.query.v1.ListHolds
+	30,  // 17: conclave.query.v1.Query.get_election:type_name -> conclave.query.v1.GetElection
+	31,  // 18: conclave.query.v1.Query.list_elections:type_name -> conclave.query.v1.ListElections
+	32,  // 19: conclave.query.v1.Query.get_job:type_name -> conclave.query.v1.GetJob
+	33,  // 20: conclave.query.v1.Query.peek_jobs:type_name -> conclave.query.v1.PeekJobs
+	34,  // 21: conclave.query.v1.Query.get_queue:type_name -> conclave.query.v1.GetQueue
+	35,  // 22: conclave.query.v1.Query.list_queues:type_name -> conclave.query.v1.ListQueues
+	36,  // 23: conclave.query.v1.Query.search_jobs:type_name -> conclave.query.v1.SearchJobs
+	37,  // 24: conclave.query.v1.Query.group_dead_jobs:type_name -> conclave.query.v1.GroupDeadJobs
+	38,  // 25: conclave.query.v1.Query.list_workers:type_name -> conclave.query.v1.ListWorkers
+	39,  // 26: conclave.query.v1.Query.list_lanes:type_name -> conclave.query.v1.ListLanes
+	40,  // 27: conclave.query.v1.Query.get_job_outcome:type_name -> conclave.query.v1.GetJobOutcome
+	41,  // 28: conclave.query.v1.Query.list_instances:type_name -> conclave.query.v1.ListInstances
+	42,  // 29: conclave.query.v1.Query.list_services:type_name -> conclave.query.v1.ListServices
+	43,  // 30: conclave.query.v1.Query.list_nodes:type_name -> conclave.query.v1.ListNodes
+	44,  // 31: conclave.query.v1.Query.list_namespaces:type_name -> conclave.query.v1.ListNamespaces
+	45,  // 32: conclave.query.v1.Query.get_placement:type_name -> conclave.query.v1.GetPlacement
+	46,  // 33: conclave.query.v1.Query.get_usage:type_name -> conclave.query.v1.GetUsage
+	47,  // 34: conclave.query.v1.Query.find_request:type_name -> conclave.query.v1.FindRequest
+	48,  // 35: conclave.query.v1.Query.get_status:type_name -> conclave.query.v1.GetStatus
+	49,  // 36: conclave.query.v1.Query.get_rights:type_name -> conclave.query.v1.GetRights
+	50,  // 37: conclave.query.v1.Query.get_head:type_name -> conclave.query.v1.GetHead
 	3,   // 38: conclave.query.v1.Query.get_ticket:type_name -> conclave.query.v1.GetTicket
-	50,  // 39: conclave.query.v1.Query.get_import:type_name -> conclave.query.v1.GetImport
-	51,  // 40: conclave.query.v1.Query.export_keys:type_name -> conclave.query.v1.ExportKeys
-	52,  // 41: conclave.query.v1.Query.get_rate:type_name -> conclave.query.v1.GetRate
-	53,  // 42: conclave.query.v1.Query.list_rates:type_name -> conclave.query.v1.ListRates
-	54,  // 43: conclave.query.v1.Query.get_counter:type_name -> conclave.query.v1.GetCounter
-	55,  // 44: conclave.query.v1.Query.list_counters:type_name -> conclave.query.v1.ListCounters
-	56,  // 45: conclave.query.v1.Query.get_barrier:type_name -> conclave.query.v1.GetBarrier
-	57,  // 46: conclave.query.v1.Query.list_barriers:type_name -> conclave.query.v1.ListBarriers
-	58,  // 47: conclave.query.v1.Query.get_schedule:type_name -> conclave.query.v1.GetSchedule
-	59,  // 48: conclave.query.v1.Query.list_schedules:type_name -> conclave.query.v1.ListSchedules
-	60,  // 49: conclave.query.v1.Query.list_due_schedules:type_name -> conclave.query.v1.ListDueSchedules
-	61,  // 50: conclave.query.v1.Query.get_group:type_name -> conclave.query.v1.GetGroup
-	62,  // 51: conclave.query.v1.Query.list_groups:type_name -> conclave.query.v1.ListGroups
-	63,  // 52: conclave.query.v1.Answer.refusal:type_name -> conclave.log.v1.Refusal
-	64,  // 53: conclave.query.v1.Answer.range:type_name -> conclave.log.v1.RangeResult
-	65,  // 54: conclave.query.v1.Answer.read_txn:type_name -> conclave.log.v1.TxnResult
-	66,  // 55: conclave.query.v1.Answer.hash_keys:type_name -> conclave.query.v1.HashKeysResult
-	67,  // 56: conclave.query.v1.Answer.count_keys:type_name -> conclave.query.v1.CountKeysResult
-	68,  // 57: conclave.query.v1.Answer.list_keys:type_name -> conclave.query.v1.ListKeysResult
-	69,  // 58: conclave.query.v1.Answer.get_key_history:type_name -> conclave.query.v1.GetKeyHistoryResult
-	70,  // 59: conclave.query.v1.Answer.diff_keys:type_name -> conclave.query.v1.DiffKeysResult
-	71,  // 60: conclave.query.v1.Answer.get_lease:type_name -> conclave.query.v1.GetLeaseResult
-	72,  // 61: conclave.query.v1.Answer.list_leases:type_name -> conclave.query.v1.ListLeasesResult
-	73,  // 62: conclave.query.v1.Answer.list_waits:type_name -> conclave.query.v1.ListWaitsResult
-	74,  // 63: conclave.query.v1.Answer.count_leases:type_name -> conclave.query.v1.CountLeasesResult
-	75,  // 64: conclave.query.v1.Answer.list_possessions:type_name -> conclave.query.v1.ListPossessionsResult
-	76,  // 65: conclave.query.v1.Answer.check_release:type_name -> conclave.query.v1.CheckReleaseResult
-	77,  // 66: conclave.query.v1.Answer.get_mutex:type_name -> conclave.query.v1.GetMutexResult
-	78,  // 67: conclave.query.v1.Answer.list_mutexes:type_name -> conclave.query.v1.ListMutexesResult
-	79,  // 68: conclave.query.v1.Answer.get_wait_graph:type_name -> conclave.query.v1.GetWaitGraphResult
-	80,  // 69: conclave.query.v1.Answer.list_holds:type_name -> conclave.query.v1.ListHoldsResult
-	81,  // 70: conclave.query.v1.Answer.get_election:type_name -> conclave.query.v1.GetElectionResult
-	82,  // 71: conclave.query.v1.Answer.list_elections:type_name -> conclave.query.v1.ListElectionsResult
-	83,  // 72: conclave.query.v1.Answer.get_job:type_name -> conclave.query.v1.GetJobResult
-	84,  // 73: conclave.query.v1.Answer.peek_jobs:type_name -> conclave.query.v1.PeekJobsResult
-	85,  // 74: conclave.query.v1.Answer.get_queue:type_name -> conclave.query.v1.GetQueueResult
-	86,  // 75: conclave.query.v1.Answer.list_queues:type_name -> conclave.query.v1.ListQueuesResult
-	87,  // 76: conclave.query.v1.Answer.search_jobs:type_name -> conclave.query.v1.SearchJobsResult
-	88,  // 77: conclave.query.v1.Answer.group_dead_jobs:type_name -> conclave.query.v1.GroupDeadJobsResult
-	89,  // 78: conclave.query.v1.Answer.list_workers:type_name -> conclave.query.v1.ListWorkersResult
-	90,  // 79: conclave.query.v1.Answer.list_lanes:type_name -> conclave.query.v1.ListLanesResult
-	91,  // 80: conclave.query.v1.Answer.get_job_outcome:type_name -> conclave.query.v1.GetJobOutcomeResult
-	92,  // 81: conclave.query.v1.Answer.list_instances:type_name -> conclave.query.v1.ListInstancesResult
-	93,  // 82: conclave.query.v1.Answer.list_services:type_name -> conclave.query.v1.ListServicesResult
-	94,  // 83: conclave.query.v1.Answer.list_nodes:type_name -> conclave.query.v1.ListNodesResult
-	95,  // 84: conclave.query.v1.Answer.list_namespaces:type_name -> conclave.query.v1.ListNamespacesResult
-	96,  // 85: conclave.query.v1.Answer.get_placement:type_name -> conclave.query.v1.GetPlacementResult
-	97,  // 86: conclave.query.v1.Answer.get_usage:type_name -> conclave.query.v1.GetUsageResult
-	98,  // 87: conclave.query.v1.Answer.find_request:type_name -> conclave.query.v1.FindRequestResult
-	99,  // 88: conclave.query.v1.Answer.get_status:type_name -> conclave.query.v1.GetStatusResult
-	100, // 89: conclave.query.v1.Answer.get_rights:type_name -> conclave.query.v1.Rights
-	101, // 90: conclave.query.v1.Answer.get_head:type_name -> conclave.query.v1.GetHeadResult
+	51,  // 39: conclave.query.v1.Query.get_import:type_name -> conclave.query.v1.GetImport
+	52,  // 40: conclave.query.v1.Query.export_keys:type_name -> conclave.query.v1.ExportKeys
+	53,  // 41: conclave.query.v1.Query.get_rate:type_name -> conclave.query.v1.GetRate
+	54,  // 42: conclave.query.v1.Query.list_rates:type_name -> conclave.query.v1.ListRates
+	55,  // 43: conclave.query.v1.Query.get_counter:type_name -> conclave.query.v1.GetCounter
+	56,  // 44: conclave.query.v1.Query.list_counters:type_name -> conclave.query.v1.ListCounters
+	57,  // 45: conclave.query.v1.Query.get_barrier:type_name -> conclave.query.v1.GetBarrier
+	58,  // 46: conclave.query.v1.Query.list_barriers:type_name -> conclave.query.v1.ListBarriers
+	59,  // 47: conclave.query.v1.Query.get_schedule:type_name -> conclave.query.v1.GetSchedule
+	60,  // 48: conclave.query.v1.Query.list_schedules:type_name -> conclave.query.v1.ListSchedules
+	61,  // 49: conclave.query.v1.Query.list_due_schedules:type_name -> conclave.query.v1.ListDueSchedules
+	62,  // 50: conclave.query.v1.Query.get_group:type_name -> conclave.query.v1.GetGroup
+	63,  // 51: conclave.query.v1.Query.list_groups:type_name -> conclave.query.v1.ListGroups
+	64,  // 52: conclave.query.v1.Answer.refusal:type_name -> conclave.log.v1.Refusal
+	65,  // 53: conclave.query.v1.Answer.range:type_name -> conclave.log.v1.RangeResult
+	66,  // 54: conclave.query.v1.Answer.read_txn:type_name -> conclave.log.v1.TxnResult
+	67,  // 55: conclave.query.v1.Answer.hash_keys:type_name -> conclave.query.v1.HashKeysResult
+	68,  // 56: conclave.query.v1.Answer.count_keys:type_name -> conclave.query.v1.CountKeysResult
+	69,  // 57: conclave.query.v1.Answer.list_keys:type_name -> conclave.query.v1.ListKeysResult
+	70,  // 58: conclave.query.v1.Answer.get_key_history:type_name -> conclave.query.v1.GetKeyHistoryResult
+	71,  // 59: conclave.query.v1.Answer.diff_keys:type_name -> conclave.query.v1.DiffKeysResult
+	72,  // 60: conclave.query.v1.Answer.get_lease:type_name -> conclave.query.v1.GetLeaseResult
+	73,  // 61: conclave.query.v1.Answer.list_leases:type_name -> conclave.query.v1.ListLeasesResult
+	74,  // 62: conclave.query.v1.Answer.list_waits:type_name -> conclave.query.v1.ListWaitsResult
+	75,  // 63: conclave.query.v1.Answer.count_leases:type_name -> conclave.query.v1.CountLeasesResult
+	76,  // 64: conclave.query.v1.Answer.list_possessions:type_name -> conclave.query.v1.ListPossessionsResult
+	77,  // 65: conclave.query.v1.Answer.check_release:type_name -> conclave.query.v1.CheckReleaseResult
+	78,  // 66: conclave.query.v1.Answer.get_mutex:type_name -> conclave.query.v1.GetMutexResult
+	79,  // 67: conclave.query.v1.Answer.list_mutexes:type_name -> conclave.query.v1.ListMutexesResult
+	80,  // 68: conclave.query.v1.Answer.get_wait_graph:type_name -> conclave.query.v1.GetWaitGraphResult
+	81,  // 69: conclave.query.v1.Answer.list_holds:type_name -> conclave.query.v1.ListHoldsResult
+	82,  // 70: conclave.query.v1.Answer.get_election:type_name -> conclave.query.v1.GetElectionResult
+	83,  // 71: conclave.query.v1.Answer.list_elections:type_name -> conclave.query.v1.ListElectionsResult
+	84,  // 72: conclave.query.v1.Answer.get_job:type_name -> conclave.query.v1.GetJobResult
+	85,  // 73: conclave.query.v1.Answer.peek_jobs:type_name -> conclave.query.v1.PeekJobsResult
+	86,  // 74: conclave.query.v1.Answer.get_queue:type_name -> conclave.query.v1.GetQueueResult
+	87,  // 75: conclave.query.v1.Answer.list_queues:type_name -> conclave.query.v1.ListQueuesResult
+	88,  // 76: conclave.query.v1.Answer.search_jobs:type_name -> conclave.query.v1.SearchJobsResult
+	89,  // 77: conclave.query.v1.Answer.group_dead_jobs:type_name -> conclave.query.v1.GroupDeadJobsResult
+	90,  // 78: conclave.query.v1.Answer.list_workers:type_name -> conclave.query.v1.ListWorkersResult
+	91,  // 79: conclave.query.v1.Answer.list_lanes:type_name -> conclave.query.v1.ListLanesResult
+	92,  // 80: conclave.query.v1.Answer.get_job_outcome:type_name -> conclave.query.v1.GetJobOutcomeResult
+	93,  // 81: conclave.query.v1.Answer.list_instances:type_name -> conclave.query.v1.ListInstancesResult
+	94,  // 82: conclave.query.v1.Answer.list_services:type_name -> conclave.query.v1.ListServicesResult
+	95,  // 83: conclave.query.v1.Answer.list_nodes:type_name -> conclave.query.v1.ListNodesResult
+	96,  // 84: conclave.query.v1.Answer.list_namespaces:type_name -> conclave.query.v1.ListNamespacesResult
+	97,  // 85: conclave.query.v1.Answer.get_placement:type_name -> conclave.query.v1.GetPlacementResult
+	98,  // 86: conclave.query.v1.Answer.get_usage:type_name -> conclave.query.v1.GetUsageResult
+	99,  // 87: conclave.query.v1.Answer.find_request:type_name -> conclave.query.v1.FindRequestResult
+	100, // 88: conclave.query.v1.Answer.get_status:type_name -> conclave.query.v1.GetStatusResult
+	101, // 89: conclave.query.v1.Answer.get_rights:type_name -> conclave.query.v1.Rights
+	102, // 90: conclave.query.v1.Answer.get_head:type_name -> conclave.query.v1.GetHeadResult
 	4,   // 91: conclave.query.v1.Answer.get_ticket:type_name -> conclave.query.v1.TicketEvent
-	102, // 92: conclave.query.v1.Answer.get_import:type_name -> conclave.query.v1.GetImportResult
-	103, // 93: conclave.query.v1.Answer.export_keys:type_name -> conclave.query.v1.ExportKeysResult
-	104, // 94: conclave.query.v1.Answer.get_rate:type_name -> conclave.query.v1.GetRateResult
-	105, // 95: conclave.query.v1.Answer.list_rates:type_name -> conclave.query.v1.ListRatesResult
-	106, // 96: conclave.query.v1.Answer.get_counter:type_name -> conclave.query.v1.GetCounterResult
-	107, // 97: conclave.query.v1.Answer.list_counters:type_name -> conclave.query.v1.ListCountersResult
-	108, // 98: conclave.query.v1.Answer.get_barrier:type_name -> conclave.query.v1.GetBarrierResult
-	109, // 99: conclave.query.v1.Answer.list_barriers:type_name -> conclave.query.v1.ListBarriersResult
-	110, // 100: conclave.query.v1.Answer.get_schedule:type_name -> conclave.query.v1.GetScheduleResult
-	111, // 101: conclave.query.v1.Answer.list_schedules:type_name -> conclave.query.v1.ListSchedulesResult
-	112, // 102: conclave.query.v1.Answer.list_due_schedules:type_name -> conclave.query.v1.ListDueSchedulesResult
-	113, // 103: conclave.query.v1.Answer.get_group:type_name -> conclave.query.v1.GetGroupResult
-	114, // 104: conclave.query.v1.Answer.list_groups:type_name -> conclave.query.v1.ListGroupsResult
-	115, // 105: conclave.query.v1.TicketEvent.outcome:type_name -> conclave.log.v1.TicketOutcome
-	116, // 106: conclave.query.v1.TicketEvent.jobs:type_name -> conclave.log.v1.ClaimedJob
-	117, // 107: conclave.query.v1.Event.kv:type_name -> conclave.query.v1.KVEvent
+	103, // 92: conclave.query.v1.Answer.get_import:type_name -> conclave.query.v1.GetImportResult
+	104, // 93: conclave.query.v1.Answer.export_keys:type_name -> conclave.query.v1.ExportKeysResult
+	105, // 94: conclave.query.v1.Answer.get_rate:type_name -> conclave.query.v1.GetRateResult
+	106, // 95: conclave.query.v1.Answer.list_rates:type_name -> conclave.query.v1.ListRatesResult
+	107, // 96: conclave.query.v1.Answer.get_counter:type_name -> conclave.query.v1.GetCounterResult
+	108, // 97: conclave.query.v1.Answer.list_counters:type_name -> conclave.query.v1.ListCountersResult
+	109, // 98: conclave.query.v1.Answer.get_barrier:type_name -> conclave.query.v1.GetBarrierResult
+	110, // 99: conclave.query.v1.Answer.list_barriers:type_name -> conclave.query.v1.ListBarriersResult
+	111, // 100: conclave.query.v1.Answer.get_schedule:type_name -> conclave.query.v1.GetScheduleResult
+	112, // 101: conclave.query.v1.Answer.list_schedules:type_name -> conclave.query.v1.ListSchedulesResult
+	113, // 102: conclave.query.v1.Answer.list_due_schedules:type_name -> conclave.query.v1.ListDueSchedulesResult
+	114, // 103: conclave.query.v1.Answer.get_group:type_name -> conclave.query.v1.GetGroupResult
+	115, // 104: conclave.query.v1.Answer.list_groups:type_name -> conclave.query.v1.ListGroupsResult
+	116, // 105: conclave.query.v1.TicketEvent.outcome:type_name -> conclave.log.v1.TicketOutcome
+	117, // 106: conclave.query.v1.TicketEvent.jobs:type_name -> conclave.log.v1.ClaimedJob
+	118, // 107: conclave.query.v1.Event.kv:type_name -> conclave.query.v1.KVEvent
 	4,   // 108: conclave.query.v1.Event.ticket:type_name -> conclave.query.v1.TicketEvent
 	6,   // 109: conclave.query.v1.Event.lost:type_name -> conclave.query.v1.LostEvent
-	7,   // 110: conclave.query.v1.Event.election:type_name -> conclave.query.v1.ElectionEvent
-	8,   // 111: conclave.query.v1.Event.instance:type_name -> conclave.query.v1.InstanceEvent
-	9,   // 112: conclave.query.v1.Event.lease:type_name -> conclave.query.v1.LeaseEvent
-	10,  // 113: conclave.query.v1.Event.mutex:type_name -> conclave.query.v1.MutexEvent
-	11,  // 114: conclave.query.v1.Event.system:type_name -> conclave.query.v1.SystemEvent
-	118, // 115: conclave.query.v1.Event.hold_ended:type_name -> conclave.query.v1.EndedHold
-	119, // 116: conclave.query.v1.Event.job_end:type_name -> conclave.query.v1.JobEndEvent
-	0,   // 117: conclave.query.v1.LostEvent.kind:type_name -> conclave.query.v1.LostEvent.Kind
-	120, // 118: conclave.query.v1.ElectionEvent.leader:type_name -> conclave.query.v1.Leader
-	121, // 119: conclave.query.v1.InstanceEvent.instance:type_name -> conclave.log.v1.Instance
-	122, // 120: conclave.query.v1.MutexEvent.hold:type_name -> conclave.query.v1.MutexHold
-	123, // 121: conclave.query.v1.SystemEvent.namespace:type_name -> conclave.log.v1.Namespace
-	124, // 122: conclave.query.v1.SystemEvent.node:type_name -> conclave.log.v1.Node
-	123, // [123:123] is the sub-list for method output_type
-	123, // [123:123] is the sub-list for method input_type
-	123, // [123:123] is the sub-list for extension type_name
-	123, // [123:123] is the sub-list for extension extendee
-	0,   // [0:123] is the sub-list for field type_name
+	8,   // 110: conclave.query.v1.Event.election:type_name -> conclave.query.v1.ElectionEvent
+	9,   // 111: conclave.query.v1.Event.instance:type_name -> conclave.query.v1.InstanceEvent
+	10,  // 112: conclave.query.v1.Event.lease:type_name -> conclave.query.v1.LeaseEvent
+	11,  // 113: conclave.query.v1.Event.mutex:type_name -> conclave.query.v1.MutexEvent
+	12,  // 114: conclave.query.v1.Event.system:type_name -> conclave.query.v1.SystemEvent
+	119, // 115: conclave.query.v1.Event.hold_ended:type_name -> conclave.query.v1.EndedHold
+	120, // 116: conclave.query.v1.Event.job_end:type_name -> conclave.query.v1.JobEndEvent
+	7,   // 117: conclave.query.v1.Event.group:type_name -> conclave.query.v1.GroupEvent
+	0,   // 118: conclave.query.v1.LostEvent.kind:type_name -> conclave.query.v1.LostEvent.Kind
+	121, // 119: conclave.query.v1.ElectionEvent.leader:type_name -> conclave.query.v1.Leader
+	122, // 120: conclave.query.v1.InstanceEvent.instance:type_name -> conclave.log.v1.Instance
+	123, // 121: conclave.query.v1.MutexEvent.hold:type_name -> conclave.query.v1.MutexHold
+	124, // 122: conclave.query.v1.SystemEvent.namespace:type_name -> conclave.log.v1.Namespace
+	125, // 123: conclave.query.v1.SystemEvent.node:type_name -> conclave.log.v1.Node
+	124, // [124:124] is the sub-list for method output_type
+	124, // [124:124] is the sub-list for method input_type
+	124, // [124:124] is the sub-list for extension type_name
+	124, // [124:124] is the sub-list for extension extendee
+	0,   // [0:124] is the sub-list for field type_name
 }
 
 func init() { file_conclave_query_v1_query_proto_init() }
@@ -3367,6 +3434,7 @@ func file_conclave_query_v1_query_proto_init() {
 		(*Event_System)(nil),
 		(*Event_HoldEnded)(nil),
 		(*Event_JobEnd)(nil),
+		(*Event_Group)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
@@ -3374,7 +3442,7 @@ func file_conclave_query_v1_query_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_conclave_query_v1_query_proto_rawDesc), len(file_conclave_query_v1_query_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   11,
+			NumMessages:   12,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -33,7 +33,15 @@ type GroupRecord struct {
 	// Log clock at which they get one; 0: there are none.
 	SettleMs int64 `protobuf:"varint,4,opt,name=settle_ms,json=settleMs,proto3" json:"settle_ms,omitempty"`
 	// Log clock at which a large group reassigns its free partitions; 0 if that is not pending.
-	DivideMs      int64 `protobuf:"varint,5,opt,name=divide_ms,json=divideMs,proto3" json:"divide_ms,omitempty"`
+	DivideMs int64 `protobuf:"varint,5,opt,name=divide_ms,json=divideMs,proto3" json:"divide_ms,omitempty"`
+	// The revision of the first join with format 18.
+	Generation int64 `protobuf:"varint,6,opt,name=generation,proto3" json:"generation,omitempty"`
+	// How many partitions had no owner after the last division, and the wall clock since which some have had none.
+	Unowned   int64 `protobuf:"varint,7,opt,name=unowned,proto3" json:"unowned,omitempty"`
+	UnownedMs int64 `protobuf:"varint,8,opt,name=unowned_ms,json=unownedMs,proto3" json:"unowned_ms,omitempty"`
+	// How many were still to be yielded then, and the earliest asked_ms of their owners.
+	Surplus       int64 `protobuf:"varint,9,opt,name=surplus,proto3" json:"surplus,omitempty"`
+	AskedMs       int64 `protobuf:"varint,10,opt,name=asked_ms,json=askedMs,proto3" json:"asked_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -103,6 +111,41 @@ func (x *GroupRecord) GetDivideMs() int64 {
 	return 0
 }
 
+func (x *GroupRecord) GetGeneration() int64 {
+	if x != nil {
+		return x.Generation
+	}
+	return 0
+}
+
+func (x *GroupRecord) GetUnowned() int64 {
+	if x != nil {
+		return x.Unowned
+	}
+	return 0
+}
+
+func (x *GroupRecord) GetUnownedMs() int64 {
+	if x != nil {
+		return x.UnownedMs
+	}
+	return 0
+}
+
+func (x *GroupRecord) GetSurplus() int64 {
+	if x != nil {
+		return x.Surplus
+	}
+	return 0
+}
+
+func (x *GroupRecord) GetAskedMs() int64 {
+	if x != nil {
+		return x.AskedMs
+	}
+	return 0
+}
+
 // GroupMemberRecord is a member of a group.
 type GroupMemberRecord struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -120,7 +163,12 @@ type GroupMemberRecord struct {
 	// change had a command format below 9.
 	Spans []*PartitionSpan `protobuf:"bytes,7,rep,name=spans,proto3" json:"spans,omitempty"`
 	// If the membership was broken: the log clock until which others do not get its partitions.
-	BrokenUntilMs int64 `protobuf:"varint,8,opt,name=broken_until_ms,json=brokenUntilMs,proto3" json:"broken_until_ms,omitempty"`
+	BrokenUntilMs int64  `protobuf:"varint,8,opt,name=broken_until_ms,json=brokenUntilMs,proto3" json:"broken_until_ms,omitempty"`
+	Value         []byte `protobuf:"bytes,9,opt,name=value,proto3" json:"value,omitempty"`
+	// Among members with equal remainders, the lowest gets a partition more. 0 if it joined before format 18.
+	Rank uint32 `protobuf:"varint,10,opt,name=rank,proto3" json:"rank,omitempty"`
+	// It has given up its quota.
+	Leaving       bool `protobuf:"varint,11,opt,name=leaving,proto3" json:"leaving,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -209,6 +257,27 @@ func (x *GroupMemberRecord) GetBrokenUntilMs() int64 {
 		return x.BrokenUntilMs
 	}
 	return 0
+}
+
+func (x *GroupMemberRecord) GetValue() []byte {
+	if x != nil {
+		return x.Value
+	}
+	return nil
+}
+
+func (x *GroupMemberRecord) GetRank() uint32 {
+	if x != nil {
+		return x.Rank
+	}
+	return 0
+}
+
+func (x *GroupMemberRecord) GetLeaving() bool {
+	if x != nil {
+		return x.Leaving
+	}
+	return false
 }
 
 // PartitionSpan is the partitions from first to last.
@@ -322,13 +391,22 @@ var File_conclave_storage_v1_partition_proto protoreflect.FileDescriptor
 
 const file_conclave_storage_v1_partition_proto_rawDesc = "" +
 	"\n" +
-	"#conclave/storage/v1/partition.proto\x12\x13conclave.storage.v1\x1a\x1bconclave/log/v1/types.proto\"\x8b\x01\n" +
+	"#conclave/storage/v1/partition.proto\x12\x13conclave.storage.v1\x1a\x1bconclave/log/v1/types.proto\"\x99\x02\n" +
 	"\vGroupRecord\x12\x0e\n" +
 	"\x02of\x18\x01 \x01(\rR\x02of\x12\x18\n" +
 	"\amembers\x18\x02 \x01(\x03R\amembers\x12\x18\n" +
 	"\asettled\x18\x03 \x01(\x03R\asettled\x12\x1b\n" +
 	"\tsettle_ms\x18\x04 \x01(\x03R\bsettleMs\x12\x1b\n" +
-	"\tdivide_ms\x18\x05 \x01(\x03R\bdivideMs\"\xac\x02\n" +
+	"\tdivide_ms\x18\x05 \x01(\x03R\bdivideMs\x12\x1e\n" +
+	"\n" +
+	"generation\x18\x06 \x01(\x03R\n" +
+	"generation\x12\x18\n" +
+	"\aunowned\x18\a \x01(\x03R\aunowned\x12\x1d\n" +
+	"\n" +
+	"unowned_ms\x18\b \x01(\x03R\tunownedMs\x12\x18\n" +
+	"\asurplus\x18\t \x01(\x03R\asurplus\x12\x19\n" +
+	"\basked_ms\x18\n" +
+	" \x01(\x03R\aaskedMs\"\xf0\x02\n" +
 	"\x11GroupMemberRecord\x12\x16\n" +
 	"\x06ticket\x18\x01 \x01(\x03R\x06ticket\x12\x16\n" +
 	"\x06weight\x18\x02 \x01(\rR\x06weight\x12)\n" +
@@ -337,7 +415,11 @@ const file_conclave_storage_v1_partition_proto_rawDesc = "" +
 	"\x10changed_revision\x18\x05 \x01(\x03R\x0fchangedRevision\x12\x19\n" +
 	"\basked_ms\x18\x06 \x01(\x03R\aaskedMs\x128\n" +
 	"\x05spans\x18\a \x03(\v2\".conclave.storage.v1.PartitionSpanR\x05spans\x12&\n" +
-	"\x0fbroken_until_ms\x18\b \x01(\x03R\rbrokenUntilMs\"9\n" +
+	"\x0fbroken_until_ms\x18\b \x01(\x03R\rbrokenUntilMs\x12\x14\n" +
+	"\x05value\x18\t \x01(\fR\x05value\x12\x12\n" +
+	"\x04rank\x18\n" +
+	" \x01(\rR\x04rank\x12\x18\n" +
+	"\aleaving\x18\v \x01(\bR\aleaving\"9\n" +
 	"\rPartitionSpan\x12\x14\n" +
 	"\x05first\x18\x01 \x01(\rR\x05first\x12\x12\n" +
 	"\x04last\x18\x02 \x01(\rR\x04last\"B\n" +

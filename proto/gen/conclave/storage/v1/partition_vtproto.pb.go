@@ -30,6 +30,11 @@ func (m *GroupRecord) CloneVT() *GroupRecord {
 	r.Settled = m.Settled
 	r.SettleMs = m.SettleMs
 	r.DivideMs = m.DivideMs
+	r.Generation = m.Generation
+	r.Unowned = m.Unowned
+	r.UnownedMs = m.UnownedMs
+	r.Surplus = m.Surplus
+	r.AskedMs = m.AskedMs
 	if len(m.unknownFields) > 0 {
 		r.unknownFields = make([]byte, len(m.unknownFields))
 		copy(r.unknownFields, m.unknownFields)
@@ -52,6 +57,8 @@ func (m *GroupMemberRecord) CloneVT() *GroupMemberRecord {
 	r.ChangedRevision = m.ChangedRevision
 	r.AskedMs = m.AskedMs
 	r.BrokenUntilMs = m.BrokenUntilMs
+	r.Rank = m.Rank
+	r.Leaving = m.Leaving
 	if rhs := m.Card; rhs != nil {
 		if vtpb, ok := interface{}(rhs).(interface{ CloneVT() *v1.Card }); ok {
 			r.Card = vtpb.CloneVT()
@@ -65,6 +72,11 @@ func (m *GroupMemberRecord) CloneVT() *GroupMemberRecord {
 			tmpContainer[k] = v.CloneVT()
 		}
 		r.Spans = tmpContainer
+	}
+	if rhs := m.Value; rhs != nil {
+		tmpBytes := make([]byte, len(rhs))
+		copy(tmpBytes, rhs)
+		r.Value = tmpBytes
 	}
 	if len(m.unknownFields) > 0 {
 		r.unknownFields = make([]byte, len(m.unknownFields))
@@ -143,6 +155,31 @@ func (m *GroupRecord) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.AskedMs != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.AskedMs))
+		i--
+		dAtA[i] = 0x50
+	}
+	if m.Surplus != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.Surplus))
+		i--
+		dAtA[i] = 0x48
+	}
+	if m.UnownedMs != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.UnownedMs))
+		i--
+		dAtA[i] = 0x40
+	}
+	if m.Unowned != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.Unowned))
+		i--
+		dAtA[i] = 0x38
+	}
+	if m.Generation != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.Generation))
+		i--
+		dAtA[i] = 0x30
+	}
 	if m.DivideMs != 0 {
 		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.DivideMs))
 		i--
@@ -200,6 +237,28 @@ func (m *GroupMemberRecord) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 	if m.unknownFields != nil {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
+	}
+	if m.Leaving {
+		i--
+		if m.Leaving {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x58
+	}
+	if m.Rank != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.Rank))
+		i--
+		dAtA[i] = 0x50
+	}
+	if len(m.Value) > 0 {
+		i -= len(m.Value)
+		copy(dAtA[i:], m.Value)
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(len(m.Value)))
+		i--
+		dAtA[i] = 0x4a
 	}
 	if m.BrokenUntilMs != 0 {
 		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.BrokenUntilMs))
@@ -375,6 +434,21 @@ func (m *GroupRecord) SizeVT() (n int) {
 	if m.DivideMs != 0 {
 		n += 1 + protohelpers.SizeOfVarint(uint64(m.DivideMs))
 	}
+	if m.Generation != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.Generation))
+	}
+	if m.Unowned != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.Unowned))
+	}
+	if m.UnownedMs != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.UnownedMs))
+	}
+	if m.Surplus != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.Surplus))
+	}
+	if m.AskedMs != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.AskedMs))
+	}
 	n += len(m.unknownFields)
 	return n
 }
@@ -418,6 +492,16 @@ func (m *GroupMemberRecord) SizeVT() (n int) {
 	}
 	if m.BrokenUntilMs != 0 {
 		n += 1 + protohelpers.SizeOfVarint(uint64(m.BrokenUntilMs))
+	}
+	l = len(m.Value)
+	if l > 0 {
+		n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
+	}
+	if m.Rank != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.Rank))
+	}
+	if m.Leaving {
+		n += 2
 	}
 	n += len(m.unknownFields)
 	return n
@@ -524,6 +608,46 @@ func (m *GroupRecord) UnmarshalVT(dAtA []byte) error {
 			}
 			iNdEx = next
 			m.DivideMs = int64(value)
+		case 6:
+			m.Generation = 0
+			value, next, bad := decode.Varint(dAtA, iNdEx, wire)
+			if bad != nil {
+				return bad
+			}
+			iNdEx = next
+			m.Generation = int64(value)
+		case 7:
+			m.Unowned = 0
+			value, next, bad := decode.Varint(dAtA, iNdEx, wire)
+			if bad != nil {
+				return bad
+			}
+			iNdEx = next
+			m.Unowned = int64(value)
+		case 8:
+			m.UnownedMs = 0
+			value, next, bad := decode.Varint(dAtA, iNdEx, wire)
+			if bad != nil {
+				return bad
+			}
+			iNdEx = next
+			m.UnownedMs = int64(value)
+		case 9:
+			m.Surplus = 0
+			value, next, bad := decode.Varint(dAtA, iNdEx, wire)
+			if bad != nil {
+				return bad
+			}
+			iNdEx = next
+			m.Surplus = int64(value)
+		case 10:
+			m.AskedMs = 0
+			value, next, bad := decode.Varint(dAtA, iNdEx, wire)
+			if bad != nil {
+				return bad
+			}
+			iNdEx = next
+			m.AskedMs = int64(value)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
@@ -655,6 +779,34 @@ func (m *GroupMemberRecord) UnmarshalVT(dAtA []byte) error {
 			}
 			iNdEx = next
 			m.BrokenUntilMs = int64(value)
+		case 9:
+			next, postIndex, bad := decode.Bytes(dAtA, iNdEx, wire)
+			if bad != nil {
+				return bad
+			}
+			iNdEx = next
+			m.Value = append(m.Value[:0], dAtA[iNdEx:postIndex]...)
+			if m.Value == nil {
+				m.Value = []byte{}
+			}
+			iNdEx = postIndex
+		case 10:
+			m.Rank = 0
+			value, next, bad := decode.Varint(dAtA, iNdEx, wire)
+			if bad != nil {
+				return bad
+			}
+			iNdEx = next
+			m.Rank = uint32(value)
+		case 11:
+			var v int
+			value, next, bad := decode.Varint(dAtA, iNdEx, wire)
+			if bad != nil {
+				return bad
+			}
+			iNdEx = next
+			v = int(value)
+			m.Leaving = bool(v != 0)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

@@ -48,6 +48,9 @@ const (
 	// PartitionServiceGetGroupProcedure is the fully-qualified name of the PartitionService's GetGroup
 	// RPC.
 	PartitionServiceGetGroupProcedure = "/conclave.v1.PartitionService/GetGroup"
+	// PartitionServiceObserveGroupProcedure is the fully-qualified name of the PartitionService's
+	// ObserveGroup RPC.
+	PartitionServiceObserveGroupProcedure = "/conclave.v1.PartitionService/ObserveGroup"
 	// PartitionServiceListGroupsProcedure is the fully-qualified name of the PartitionService's
 	// ListGroups RPC.
 	PartitionServiceListGroupsProcedure = "/conclave.v1.PartitionService/ListGroups"
@@ -66,6 +69,8 @@ type PartitionServiceClient interface {
 	BreakMembership(context.Context, *v1.BreakMembershipRequest) (*v1.BreakMembershipResponse, error)
 	// GetGroup returns a group and who has which partitions.
 	GetGroup(context.Context, *v1.GetGroupRequest) (*v1.GetGroupResponse, error)
+	// ObserveGroup streams the owners of all partitions, then those that change.
+	ObserveGroup(context.Context, *v1.ObserveGroupRequest) (*connect.ServerStreamForClient[v1.ObserveGroupResponse], error)
 	// ListGroups lists the groups that have members.
 	ListGroups(context.Context, *v1.ListGroupsRequest) (*v1.ListGroupsResponse, error)
 }
@@ -112,6 +117,12 @@ func NewPartitionServiceClient(httpClient connect.HTTPClient, baseURL string, op
 			connect.WithIdempotency(connect.IdempotencyNoSideEffects),
 			connect.WithClientOptions(opts...),
 		),
+		observeGroup: connect.NewClient[v1.ObserveGroupRequest, v1.ObserveGroupResponse](
+			httpClient,
+			baseURL+PartitionServiceObserveGroupProcedure,
+			connect.WithSchema(partitionServiceMethods.ByName("ObserveGroup")),
+			connect.WithClientOptions(opts...),
+		),
 		listGroups: connect.NewClient[v1.ListGroupsRequest, v1.ListGroupsResponse](
 			httpClient,
 			baseURL+PartitionServiceListGroupsProcedure,
@@ -129,6 +140,7 @@ type partitionServiceClient struct {
 	yieldPartitions *connect.Client[v1.YieldPartitionsRequest, v1.YieldPartitionsResponse]
 	breakMembership *connect.Client[v1.BreakMembershipRequest, v1.BreakMembershipResponse]
 	getGroup        *connect.Client[v1.GetGroupRequest, v1.GetGroupResponse]
+	observeGroup    *connect.Client[v1.ObserveGroupRequest, v1.ObserveGroupResponse]
 	listGroups      *connect.Client[v1.ListGroupsRequest, v1.ListGroupsResponse]
 }
 
@@ -177,6 +189,11 @@ func (c *partitionServiceClient) GetGroup(ctx context.Context, req *v1.GetGroupR
 	return nil, err
 }
 
+// ObserveGroup calls conclave.v1.PartitionService.ObserveGroup.
+func (c *partitionServiceClient) ObserveGroup(ctx context.Context, req *v1.ObserveGroupRequest) (*connect.ServerStreamForClient[v1.ObserveGroupResponse], error) {
+	return c.observeGroup.CallServerStream(ctx, connect.NewRequest(req))
+}
+
 // ListGroups calls conclave.v1.PartitionService.ListGroups.
 func (c *partitionServiceClient) ListGroups(ctx context.Context, req *v1.ListGroupsRequest) (*v1.ListGroupsResponse, error) {
 	response, err := c.listGroups.CallUnary(ctx, connect.NewRequest(req))
@@ -199,6 +216,8 @@ type PartitionServiceHandler interface {
 	BreakMembership(context.Context, *v1.BreakMembershipRequest) (*v1.BreakMembershipResponse, error)
 	// GetGroup returns a group and who has which partitions.
 	GetGroup(context.Context, *v1.GetGroupRequest) (*v1.GetGroupResponse, error)
+	// ObserveGroup streams the owners of all partitions, then those that change.
+	ObserveGroup(context.Context, *v1.ObserveGroupRequest, *connect.ServerStream[v1.ObserveGroupResponse]) error
 	// ListGroups lists the groups that have members.
 	ListGroups(context.Context, *v1.ListGroupsRequest) (*v1.ListGroupsResponse, error)
 }
@@ -241,6 +260,12 @@ func NewPartitionServiceHandler(svc PartitionServiceHandler, opts ...connect.Han
 		connect.WithIdempotency(connect.IdempotencyNoSideEffects),
 		connect.WithHandlerOptions(opts...),
 	)
+	partitionServiceObserveGroupHandler := connect.NewServerStreamHandlerSimple(
+		PartitionServiceObserveGroupProcedure,
+		svc.ObserveGroup,
+		connect.WithSchema(partitionServiceMethods.ByName("ObserveGroup")),
+		connect.WithHandlerOptions(opts...),
+	)
 	partitionServiceListGroupsHandler := connect.NewUnaryHandlerSimple(
 		PartitionServiceListGroupsProcedure,
 		svc.ListGroups,
@@ -260,6 +285,8 @@ func NewPartitionServiceHandler(svc PartitionServiceHandler, opts ...connect.Han
 			partitionServiceBreakMembershipHandler.ServeHTTP(w, r)
 		case PartitionServiceGetGroupProcedure:
 			partitionServiceGetGroupHandler.ServeHTTP(w, r)
+		case PartitionServiceObserveGroupProcedure:
+			partitionServiceObserveGroupHandler.ServeHTTP(w, r)
 		case PartitionServiceListGroupsProcedure:
 			partitionServiceListGroupsHandler.ServeHTTP(w, r)
 		default:
@@ -289,6 +316,10 @@ func (UnimplementedPartitionServiceHandler) BreakMembership(context.Context, *v1
 
 func (UnimplementedPartitionServiceHandler) GetGroup(context.Context, *v1.GetGroupRequest) (*v1.GetGroupResponse, error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("conclave.v1.PartitionService.GetGroup is not implemented"))
+}
+
+func (UnimplementedPartitionServiceHandler) ObserveGroup(context.Context, *v1.ObserveGroupRequest, *connect.ServerStream[v1.ObserveGroupResponse]) error {
+	return connect.NewError(connect.CodeUnimplemented, errors.New("conclave.v1.PartitionService.ObserveGroup is not implemented"))
 }
 
 func (UnimplementedPartitionServiceHandler) ListGroups(context.Context, *v1.ListGroupsRequest) (*v1.ListGroupsResponse, error) {
