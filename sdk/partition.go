@@ -4,9 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
-	"iter"
-	"strings"
 	"sync/atomic"
 	"time"
 
@@ -15,6 +12,7 @@ import (
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
 	"github.com/conclavehq/conclave/sdk/internal/call"
 	"github.com/conclavehq/conclave/sdk/internal/fault"
+	"github.com/conclavehq/conclave/sdk/internal/fencing"
 	"github.com/conclavehq/conclave/sdk/internal/grant"
 )
 
@@ -37,13 +35,14 @@ type Group struct {
 	session    *Session // nil unless it is explicit
 	name       string
 	of, weight int
+	value      string
 
 	// Without a session, Do opens one with these options. member is the group in the latest.
 	opens  []SessionOption
 	member atomic.Pointer[Group]
 }
 
-// GroupOption configures a member of a group: Weight. Client.Partitions also takes any SessionOption.
+// GroupOption configures a member of a group: Weight or MemberValue. Client.Partitions also takes any SessionOption.
 type GroupOption interface {
 	applyGroup(*Group)
 }
@@ -54,6 +53,13 @@ func Weight(n int) GroupOption { return groupWeight(n) }
 type groupWeight int
 
 func (w groupWeight) applyGroup(g *Group) { g.weight = int(w) }
+
+// MemberValue sets what Group.Observe reports about a member, such as its address; up to 1 KiB.
+func MemberValue(value string) GroupOption { return groupValue(value) }
+
+type groupValue string
+
+func (v groupValue) applyGroup(g *Group) { g.value = string(v) }
 
 // Partitions returns a handle for the named partition group, without contacting the cluster. The
 // argument of is the number of partitions: at most 4096, and the same for all members.
@@ -80,32 +86,45 @@ func (s *Session) Partitions(name string, of int, opts ...GroupOption) *Group {
 // with an explicit session, and if an administrator removes the member; the *Error of a loss
 // matches ErrLost. Without an explicit session, each call is a member of its own, and joins again after an
 // outage. An error matches ErrNotStarted if fn has never run. A failure to leave is logged, and retried.
-func (g *Group) Do(ctx context.Context, fn func(ctx context.Context, mine Partitions) error) (err error) {
+func (g *Group) Do(ctx context.Context, fn func(ctx context.Context, mine Partitions) error) error {
 	ran := false
-	run := func(ctx context.Context, mine Partitions) error {
-		ran = true
-		return fn(ctx, mine)
-	}
-	switch {
-	case g.session == nil:
-		err = g.client.inOwnSessions(ctx, g.opens, func(s *Session) error {
-			member := s.Partitions(g.name, g.of, Weight(g.weight))
-			g.member.Store(member)
-			return member.serve(ctx, run)
+	err := g.participate(ctx, func(m *membership) error {
+		return m.runShares(ctx, func(ctx context.Context, mine Partitions) error {
+			ran = true
+			return fn(ctx, mine)
 		})
-	case len(g.opens) > 0:
-		err = withOp(errSessionOption, "join group %q", g.name)
-	default:
-		err = g.serve(ctx, run)
-	}
+	})
 	if !ran {
 		return notStarted(err)
 	}
 	return err
 }
 
-// serve is Do in the group's session.
-func (g *Group) serve(ctx context.Context, fn func(ctx context.Context, mine Partitions) error) (err error) {
+// participate calls run for each membership: once in an explicit session, and otherwise again after an outage.
+func (g *Group) participate(ctx context.Context, run func(*membership) error) error {
+	switch {
+	case g.session == nil:
+		return g.client.inOwnSessions(ctx, g.opens, func(s *Session) error {
+			member := s.Partitions(g.name, g.of, Weight(g.weight), MemberValue(g.value))
+			g.member.Store(member)
+			return member.serve(ctx, run)
+		})
+	case len(g.opens) > 0:
+		return withOp(errSessionOption, "join group %q", g.name)
+	}
+	return g.serve(ctx, run)
+}
+
+// membership is the time from a join to the leave.
+type membership struct {
+	*Group
+	// held is set by the first read. Unlike the grant of a share, it outlasts a rebalance.
+	held       *grant.Grant
+	generation int64
+}
+
+// serve joins the group in its session, and leaves it after run.
+func (g *Group) serve(ctx context.Context, run func(*membership) error) (err error) {
 	// The service accepts a second join after a break, but the first Do has yet to leave.
 	if _, running := g.session.groups.LoadOrStore(g.name, nil); running {
 		return withOp(&Error{Reason: fault.AlreadyHeld, Message: "this session is already a member"}, "join group %q", g.name)
@@ -127,13 +146,24 @@ func (g *Group) serve(ctx context.Context, fn func(ctx context.Context, mine Par
 			err = blockError(nil, left)
 		}
 	}()
+	m := &membership{Group: g}
+	defer func() {
+		if m.held != nil {
+			m.held.End(ErrReleased)
+		}
+	}()
+	return run(m)
+}
+
+// runShares calls fn for one share after the other.
+func (m *membership) runShares(ctx context.Context, fn func(context.Context, Partitions) error) error {
 	timeout := shareTimeout
 	for {
-		share, t, err := g.admitShare(ctx)
+		share, t, err := m.nextShare(ctx)
 		if err != nil {
-			return withOp(err, "get the partitions of %q", g.name)
+			return withOp(err, "get the partitions of %q", m.name)
 		}
-		if changed, err := g.work(ctx, share, t, &timeout, fn); !changed {
+		if changed, err := m.work(ctx, share, t, &timeout, fn); !changed {
 			return err
 		}
 	}
@@ -144,7 +174,7 @@ func (g *Group) serve(ctx context.Context, fn func(ctx context.Context, mine Par
 // checks the member that has joined last through g.
 func (g *Group) Confirm(ctx context.Context) (err error) {
 	if s := cmp.Or(g.member.Load(), g).session; s != nil {
-		_, err = s.shareOf(ctx, g.name)
+		_, err = s.shareOf(ctx, g.name, 0)
 	} else {
 		err = &Error{Reason: fault.NotHeld, Message: "it has not joined"}
 	}
@@ -152,12 +182,12 @@ func (g *Group) Confirm(ctx context.Context) (err error) {
 }
 
 // work runs fn until it returns or the share changes.
-func (g *Group) work(ctx context.Context, share *conclavev1.GroupMember, t tenure, timeout *time.Duration, fn func(context.Context, Partitions) error) (changed bool, err error) {
+func (m *membership) work(ctx context.Context, share *conclavev1.GroupMember, t tenure, timeout *time.Duration, fn func(context.Context, Partitions) error) (changed bool, err error) {
 	defer t.grant.End(ErrReleased)
 	both, stop := t.grant.DeriveContext(ctx)
 	defer stop()
 
-	mine, began := partitionsFrom(g.name, share.GetPartitions()), time.Now()
+	mine, began := partitionsFrom(m.name, share.GetPartitions()), time.Now()
 	switch {
 	case len(mine) == 0, t.grant.Err() != nil, grant.UnderLostGrant(ctx):
 		<-both.Done()
@@ -166,6 +196,7 @@ func (g *Group) work(ctx context.Context, share *conclavev1.GroupMember, t tenur
 		*timeout -= time.Since(began)
 		err = call.ContextError(both)
 	default:
+		defer m.fence(mine)()
 		inner, observed := t.observeBlock(both)
 		defer observed(errUnfinished, nil) // unless the function returns
 		if skipped := grant.Under(func() { err = fn(inner, mine) }, t.grant.NewBlock()); skipped != nil {
@@ -184,45 +215,77 @@ func (g *Group) work(ctx context.Context, share *conclavev1.GroupMember, t tenur
 	return false, blockError(err, lost)
 }
 
-// admitShare returns the member's share, and records it as a grant.
-func (g *Group) admitShare(ctx context.Context) (*conclavev1.GroupMember, tenure, error) {
-	s := g.session
-	ctx, stop := call.Joined(ctx, s.lease.Ctx)
+// fence lets the SQL fence accept partitions, until end is called or the membership is lost.
+func (m *membership) fence(all Partitions) (end func()) {
+	life, cancel := context.WithCancelCause(m.held.Ctx)
+	held := &fencing.Membership{Life: grant.Live(life, func() { _ = m.held.Err() }), Namespace: m.client.NamespaceAddress(), Generation: m.generation}
+	for i := range all {
+		all[i].held, all[i].fenced = held, fencing.NewPartition(m.held, held, all[i].Number, int64(all[i].Token))
+	}
+	return func() { cancel(ErrReleased) }
+}
+
+// nextShare returns what the member has, after it has yielded its surplus. Nothing runs on its partitions meanwhile.
+func (m *membership) nextShare(ctx context.Context) (*conclavev1.GroupMember, tenure, error) {
+	ctx, stop := call.Joined(ctx, m.session.lease.Ctx)
 	defer stop()
-	from := grant.Origin{Sent: s.lease.Deadline.Now()}
-	share, err := g.share(ctx)
-	if err != nil {
-		return nil, tenure{}, err
-	}
-	granted, err := s.lease.Admit(ctx, from, grant.Key{Kind: conclavev1.Lost_KIND_PARTITIONS, Name: g.name, Token: share.GetRevision()})
-	if err != nil {
-		return nil, tenure{}, err
-	}
-	return share, s.tenure(granted[0]).observedAs(kindPartitions), nil
-}
-
-// share returns what the member has, after it has let go of what it should. Nothing runs on its
-// partitions meanwhile.
-func (g *Group) share(ctx context.Context) (*conclavev1.GroupMember, error) {
-	s := g.session
 	for {
-		share, err := s.shareOf(ctx, g.name)
-		if err != nil || len(share.GetSurplus()) == 0 {
-			return share, err
+		share, version, err := m.read(ctx, 0)
+		if err != nil {
+			return nil, tenure{}, err
 		}
-		req := &conclavev1.YieldPartitionsRequest{
-			Namespace: s.client.namespaceAddress(), Name: g.name, LeaseId: int64(s.id), Partitions: share.GetSurplus(),
+		if len(share.GetSurplus()) == 0 {
+			return share, m.session.tenure(version).observedAs(kindPartitions), nil
 		}
-		if _, err := call.Mutate(ctx, s.client.calls, procedures.YieldPartitions, req, &req.RequestId); err != nil {
-			return nil, err
+		version.End(ErrReleased)
+		if err := m.yield(ctx, share.GetSurplus(), false); err != nil {
+			return nil, tenure{}, err
 		}
 	}
 }
 
-// shareOf returns the session as a member of a group, or an error that matches ErrNotHeld.
-func (s *Session) shareOf(ctx context.Context, name string) (*conclavev1.GroupMember, error) {
+// read returns the member's share without the partitions up to a revision, and a grant that ends at its next change.
+func (m *membership) read(ctx context.Context, after int64) (*conclavev1.GroupMember, *grant.Grant, error) {
+	s := m.session
+	from := grant.Origin{Sent: s.lease.Deadline.Now()}
+	group, err := s.shareOf(ctx, m.name, after)
+	if err != nil {
+		return nil, nil, err
+	}
+	share := group.GetMembers()[0]
+	keys := []grant.Key{{Kind: conclavev1.Lost_KIND_PARTITIONS, Name: m.name, Token: share.GetRevision()}}
+	if m.held == nil {
+		keys = append(keys, keys[0])
+		keys[1].Slot = 1
+	}
+	granted, err := s.lease.Admit(ctx, from, keys...)
+	if err != nil {
+		return nil, nil, err
+	}
+	if m.generation = group.GetGeneration(); m.held == nil {
+		m.held = granted[1]
+	}
+	version, held := granted[0], m.held
+	context.AfterFunc(version.Ctx, func() { // only the share's loss is pushed
+		if lost := version.Err(); errors.Is(lost, ErrLost) {
+			held.End(lost)
+		}
+	})
+	return share, version, nil
+}
+
+func (m *membership) yield(ctx context.Context, partitions []*conclavev1.PartitionRange, leaving bool) error {
+	req := &conclavev1.YieldPartitionsRequest{
+		Namespace: m.client.namespaceAddress(), Name: m.name, LeaseId: int64(m.session.id), Partitions: partitions, Leaving: leaving,
+	}
+	_, err := call.Mutate(ctx, m.client.calls, procedures.YieldPartitions, req, &req.RequestId)
+	return err
+}
+
+// shareOf returns a group with the session as its only member, or an error that matches ErrNotHeld.
+func (s *Session) shareOf(ctx context.Context, name string, after int64) (*conclavev1.Group, error) {
 	res, err := call.Read(ctx, s.client.calls, procedures.GetGroup, &conclavev1.GetGroupRequest{
-		Namespace: s.client.namespaceAddress(), Name: name, LeaseId: int64(s.id),
+		Namespace: s.client.namespaceAddress(), Name: name, LeaseId: int64(s.id), AfterRevision: after,
 	})
 	if err != nil {
 		return nil, err
@@ -230,7 +293,7 @@ func (s *Session) shareOf(ctx context.Context, name string) (*conclavev1.GroupMe
 	if len(res.GetGroup().GetMembers()) != 1 {
 		return nil, s.lease.NoToken()
 	}
-	return res.GetGroup().GetMembers()[0], nil
+	return res.GetGroup(), nil
 }
 
 func (g *Group) join(ctx context.Context) error {
@@ -240,6 +303,9 @@ func (g *Group) join(ctx context.Context) error {
 	}
 	req := &conclavev1.JoinGroupRequest{
 		Namespace: s.client.namespaceAddress(), Name: g.name, Of: uint32(narrow(g.of)), Weight: uint32(narrow(g.weight)), LeaseId: int64(s.id), Card: s.describe(""),
+	}
+	if g.value != "" {
+		req.Value = textValue(g.value)
 	}
 	_, err := grant.Request[*conclavev1.JoinGroupRequest, *conclavev1.JoinGroupResponse]{
 		Session: s.lease, Name: g.name, Method: procedures.JoinGroup, Req: req, IDField: &req.RequestId, Queues: []grant.QueueKey{g.queueKey()},
@@ -256,125 +322,4 @@ func (g *Group) leave(ctx context.Context, id *call.RequestID) error {
 	req := &conclavev1.LeaveGroupRequest{Namespace: g.session.client.namespaceAddress(), Name: g.name, LeaseId: int64(g.session.id)}
 	_, err := call.MutateAs(ctx, g.session.client.calls, id, procedures.LeaveGroup, req, &req.RequestId)
 	return err
-}
-
-// Partition is one of the partitions that a group divides.
-type Partition struct {
-	// Number counts from 0.
-	Number int
-	// Token is the fencing token, which is greater than those of the partition's earlier owners.
-	Token Token
-
-	group string
-}
-
-// Guard makes a write fail with ErrGuardFailed unless the partition is still assigned with this token.
-func (p Partition) Guard() Guard { return PartitionGuard(p.group, p.Number, p.Token) }
-
-// Partitions lists the partitions of a group member, in ascending order.
-type Partitions []Partition
-
-// String returns the numbers, e.g. "0-15,40".
-func (p Partitions) String() string {
-	var ranges []string
-	for i := 0; i < len(p); i++ {
-		text, first := fmt.Sprint(p[i].Number), i
-		for i+1 < len(p) && p[i+1].Number == p[i].Number+1 {
-			i++
-		}
-		if i > first {
-			text += fmt.Sprintf("-%d", p[i].Number)
-		}
-		ranges = append(ranges, text)
-	}
-	return strings.Join(ranges, ",")
-}
-
-// GroupInfo describes a group.
-type GroupInfo struct {
-	Name string
-	// Of is how many partitions it divides, 0 if it has no members.
-	Of int
-	// Size is how many members it has.
-	Size int
-	// Members are in the order in which they joined. Client.Groups leaves them out.
-	Members []GroupMember
-}
-
-// GroupMember is a member of a group.
-type GroupMember struct {
-	Lease  LeaseID
-	Weight int
-	// Quota is how many partitions it should have.
-	Quota int
-	// Partitions are the partitions that it keeps, and Surplus those that it must release.
-	Partitions, Surplus Partitions
-	// Asked is when it was asked to release Surplus, or zero if there is none.
-	Asked time.Time
-	Card  Card
-}
-
-// GroupAdmin inspects and administers a partition group. To join it, use Client.Partitions.
-type GroupAdmin struct {
-	client *Client
-	name   string
-}
-
-// Group returns a handle for the named group, without contacting the cluster.
-func (c *Client) Group(name string) *GroupAdmin { return &GroupAdmin{client: c, name: name} }
-
-// Info returns the group with its members and their assignments.
-func (g *GroupAdmin) Info(ctx context.Context) (*GroupInfo, error) {
-	res, err := call.Read(ctx, g.client.calls, procedures.GetGroup, &conclavev1.GetGroupRequest{Namespace: g.client.namespaceAddress(), Name: g.name})
-	if err != nil {
-		return nil, withOp(err, "get group %q", g.name)
-	}
-	return groupFrom(res.GetGroup()), nil
-}
-
-// Groups iterates over the groups that have members and whose names start with prefix, in order of
-// name. It fetches one page at a time.
-func (c *Client) Groups(ctx context.Context, prefix string) iter.Seq2[*GroupInfo, error] {
-	return pages(ctx, c, procedures.ListGroups, func(last *conclavev1.Group) *conclavev1.ListGroupsRequest {
-		return &conclavev1.ListGroupsRequest{Namespace: c.namespaceAddress(), Prefix: prefix, After: last.GetName(), Limit: pageSize}
-	}, (*conclavev1.ListGroupsResponse).GetGroups, groupFrom, "list groups")
-}
-
-// Break removes a session from the group. Its guards fail at once, and its partitions are reassigned when
-// it has left, or after one TTL. Reason and actor are part of the cause of its context.
-func (g *GroupAdmin) Break(ctx context.Context, member LeaseID, reason, actor string) error {
-	return g.breakMember(ctx, member, reason, actor, false)
-}
-
-// BreakNow is Break without waiting for the member, who may still be running.
-func (g *GroupAdmin) BreakNow(ctx context.Context, member LeaseID, reason, actor string) error {
-	return g.breakMember(ctx, member, reason, actor, true)
-}
-
-func (g *GroupAdmin) breakMember(ctx context.Context, member LeaseID, reason, actor string, now bool) error {
-	req := &conclavev1.BreakMembershipRequest{
-		Namespace: g.client.namespaceAddress(), Name: g.name, LeaseId: int64(member), Reason: reason, Actor: actor, Now: now,
-	}
-	_, err := call.Mutate(ctx, g.client.calls, procedures.BreakMembership, req, &req.RequestId)
-	return withOp(err, "break a membership of group %q", g.name)
-}
-
-func groupFrom(g *conclavev1.Group) *GroupInfo {
-	return &GroupInfo{Name: g.GetName(), Of: int(g.GetOf()), Size: int(g.GetSize()), Members: each(g.GetMembers(), func(m *conclavev1.GroupMember) GroupMember {
-		member := GroupMember{
-			Lease: LeaseID(m.GetLeaseId()), Weight: int(m.GetWeight()), Quota: int(m.GetQuota()), Card: cardFrom(m.GetCard()),
-			Partitions: partitionsFrom(g.GetName(), m.GetPartitions()), Surplus: partitionsFrom(g.GetName(), m.GetSurplus()),
-		}
-		member.Asked = timeFrom(m.GetAsked())
-		return member
-	})}
-}
-
-func partitionsFrom(group string, ranges []*conclavev1.PartitionRange) (all Partitions) {
-	for _, r := range ranges {
-		for number := int(r.GetFirst()); number <= int(r.GetLast()); number++ {
-			all = append(all, Partition{Number: number, Token: Token(r.GetToken()), group: group})
-		}
-	}
-	return all
 }

@@ -37,11 +37,16 @@ type advance struct {
 // Tx calls it. Code that owns its transaction calls it before that transaction begins, and then
 // calls Check, which is what rejects a former holder.
 func (f *Fence) Advance(ctx context.Context, h Holder) error {
-	g, err := f.describe(h)
-	if err != nil {
-		return err
+	_, err := f.advanceAll(ctx, h)
+	return err
+}
+
+func (f *Fence) advanceAll(ctx context.Context, h Holder) ([]grant, error) {
+	all, err := f.describe(h)
+	for i := 0; err == nil && i < len(all); i++ {
+		err = f.advance(ctx, all[i])
 	}
-	return f.advance(ctx, g)
+	return all, err
 }
 
 // advance records the token once for all concurrent callers. A second statement would wait for the
@@ -100,7 +105,11 @@ func (f *Fence) record(ctx context.Context, g grant, a *advance) error {
 		statement = advancePostgres
 	}
 	err := f.inherit(ctx, g)
-	if err == nil {
+	var found row
+	if err == nil && g.isGroup() { // the statement would wait for the transactions of the other partitions
+		found, err = peek(ctx, f.db, g)
+	}
+	if err == nil && g.follows(found) {
 		err = statement(ctx, f.db, g)
 	}
 	if err != nil {

@@ -1,4 +1,4 @@
-// Package sqlfence makes an SQL database reject the transactions of a former lock holder or leader.
+// Package sqlfence makes an SQL database reject the transactions of a former lock holder, leader or owner of a partition.
 //
 //	fence := sqlfence.New(db, sqlfence.Postgres)
 //	err := c.Mutex("invoice/42").Do(ctx, func(ctx context.Context, h *conclave.Hold) error {
@@ -35,7 +35,7 @@ var (
 	ErrOrigin = errors.New("sqlfence: the fence belongs to another namespace or cluster")
 )
 
-// Holder is an exclusive *conclave.Hold or a *conclave.Term. Shared holds and semaphores are
+// Holder is an exclusive *conclave.Hold, a *conclave.Term or a conclave.Partition. Shared holds and semaphores are
 // rejected, because several of their holders can have the same token.
 type Holder interface {
 	Context() context.Context
@@ -76,41 +76,41 @@ func New(db *sql.DB, dialect Dialect, opts ...Option) *Fence {
 // fn runs at most once, and must not end the transaction. Errors of fn and of the driver, such as
 // serialization failures, are returned for the caller to handle.
 func (f *Fence) Tx(ctx context.Context, h Holder, opts *sql.TxOptions, fn func(*sql.Tx) error) error {
-	for repeated := false; ; repeated = true {
-		g, err := f.describe(h)
-		if err == nil {
-			err = f.advance(ctx, g)
-		}
+	for repeated := 0; ; repeated++ {
+		all, err := f.advanceAll(ctx, h)
 		if err != nil {
 			return err
 		}
-		before := f.recorded(g)
-		found, err := f.run(ctx, g, opts, fn)
-		if err != nil || found == g.row {
+		before := make([]*advance, len(all))
+		for i, g := range all {
+			before[i] = f.recorded(g)
+		}
+		other, err := f.run(ctx, all, opts, fn)
+		if err != nil || other == nil {
 			return err
 		}
 		// The row may have been deleted. A holder that is still current records its token again.
-		if err := f.reject(ctx, g, found, before); repeated || !errors.Is(err, errNotAdvanced) {
+		if err := f.reject(ctx, all[other.index], other.found, before[other.index]); repeated == len(all) || !errors.Is(err, errNotAdvanced) {
 			return err
 		}
 	}
 }
 
-// run returns the row that the check found, and runs fn only if that is the holder's.
-func (f *Fence) run(ctx context.Context, g grant, opts *sql.TxOptions, fn func(*sql.Tx) error) (row, error) {
+// run runs fn, unless the check finds a row that is not the holder's.
+func (f *Fence) run(ctx context.Context, all []grant, opts *sql.TxOptions, fn func(*sql.Tx) error) (*mismatch, error) {
 	unlessLost := func(tx *sql.Tx) error {
 		if err := fn(tx); err != nil {
 			return err
 		}
-		if held := g.holder.Context(); held.Err() != nil && errors.Is(context.Cause(held), conclave.ErrLost) {
+		if held := all[0].holder.Context(); held.Err() != nil && errors.Is(context.Cause(held), conclave.ErrLost) {
 			return fmt.Errorf("%w: %w", ErrStale, context.Cause(held))
 		}
 		return nil
 	}
 	if f.dialect == Postgres {
-		return runPostgres(ctx, f.db, g, opts, unlessLost)
+		return runPostgres(ctx, f.db, all, opts, unlessLost)
 	}
-	return f.runMySQL(ctx, g, opts, unlessLost)
+	return f.runMySQL(ctx, all, opts, unlessLost)
 }
 
 var errEnded = errors.New("sqlfence: the transaction was ended inside its function, so the fence cannot commit it")
@@ -153,7 +153,7 @@ type Querier interface {
 // Check as its first statement. Roll back if Check fails. It fails if tx is not a transaction.
 //
 // Call it again before the commit, to roll back if the hold or term is known to have ended. A transaction can
-// check up to 64 holders. With GORM, tx is the Statement.ConnPool of its transaction.
+// check up to 64 holders, of which a partition counts as two. With GORM, tx is the Statement.ConnPool of its transaction.
 func (f *Fence) Check(ctx context.Context, tx Querier, h Holder) error {
 	return CheckFunc(ctx, f, tx.QueryRowContext, h)
 }
@@ -162,7 +162,7 @@ func (f *Fence) Check(ctx context.Context, tx Querier, h Holder) error {
 func CheckFunc[Row interface{ Scan(...any) error }](ctx context.Context, f *Fence,
 	queryRow func(context.Context, string, ...any) Row, h Holder,
 ) error {
-	g, err := f.describe(h)
+	all, err := f.describe(h)
 	if err != nil {
 		return err
 	}
@@ -170,12 +170,15 @@ func CheckFunc[Row interface{ Scan(...any) error }](ctx context.Context, f *Fenc
 	if f.dialect == Postgres {
 		check = checkPostgres
 	}
-	before := f.recorded(g)
-	found, err := check(g, func(query string, args ...any) scanner { return queryRow(ctx, query, args...) })
-	if err != nil || found == g.row {
+	var before *advance
+	other, err := lockAll(all, func(g grant) (row, error) {
+		before = f.recorded(g)
+		return check(g, func(query string, args ...any) scanner { return queryRow(ctx, query, args...) })
+	})
+	if err != nil || other == nil {
 		return err
 	}
-	return f.reject(ctx, g, found, before)
+	return f.reject(ctx, all[other.index], other.found, before)
 }
 
 type scanner interface{ Scan(...any) error }

@@ -49,20 +49,45 @@ type grant struct {
 	idle   time.Duration
 }
 
-// describe validates the arguments of a call.
-func (f *Fence) describe(h Holder) (grant, error) {
+// mismatch is a row that is not its holder's.
+type mismatch struct {
+	// index is that of the grant.
+	index int
+	found row
+}
+
+// lockAll locks the rows of grants, up to the first one that is not the holder's.
+func lockAll(all []grant, lock func(grant) (row, error)) (*mismatch, error) {
+	for i, g := range all {
+		if found, err := lock(g); err != nil || found != g.row {
+			return &mismatch{i, found}, err
+		}
+	}
+	return nil, nil
+}
+
+// describe validates the arguments of a call, and returns a grant for each row of the holder. A partition also has the
+// row of its group: with another number of partitions, its keys belong to other rows, whose owners must fence it too.
+func (f *Fence) describe(h Holder) ([]grant, error) {
 	details, ok := fencing.Of(h)
 	switch {
 	case f.db == nil:
-		return grant{}, errors.New("sqlfence: the database is nil")
+		return nil, errors.New("sqlfence: the database is nil")
 	case f.dialect != Postgres && f.dialect != MySQL:
-		return grant{}, fmt.Errorf("sqlfence: unknown dialect %q; use sqlfence.Postgres or sqlfence.MySQL", f.dialect)
+		return nil, fmt.Errorf("sqlfence: unknown dialect %q; use sqlfence.Postgres or sqlfence.MySQL", f.dialect)
 	case !ok:
-		return grant{}, fmt.Errorf("sqlfence: %T is not a *conclave.Hold or a *conclave.Term", h)
+		return nil, fmt.Errorf("sqlfence: %T is not a *conclave.Hold or a *conclave.Term, or a conclave.Partition of Do or DoEach", h)
 	case !details.Exclusive:
-		return grant{}, fmt.Errorf("sqlfence: the hold of %q is shared; only an exclusive hold or a term can be fenced", details.Name)
+		return nil, fmt.Errorf("sqlfence: the hold of %q is shared; only an exclusive hold or a term can be fenced", details.Name)
+	case details.Group != nil && details.Group.Token == 0:
+		return nil, fmt.Errorf("sqlfence: group %q has no generation; finalize the cluster's upgrade, and join again", details.Group.Name)
 	}
-	return f.grantOf(h, details)
+	g, err := f.grantOf(h, details)
+	if err != nil || details.Group == nil {
+		return []grant{g}, err
+	}
+	group, err := f.grantOf(h, *details.Group)
+	return []grant{group, g}, err
 }
 
 // grantOf is describe for valid arguments.
@@ -78,6 +103,9 @@ func (f *Fence) grantOf(h Holder, details fencing.Grant) (grant, error) {
 	}
 	return g, g.ended()
 }
+
+// isGroup reports whether all members of a group have the token.
+func (g grant) isGroup() bool { return g.Kind == "group" }
 
 // ended returns ErrStale if the holder knows that its grant has ended.
 func (g grant) ended() error {
@@ -102,7 +130,7 @@ func (f *Fence) reject(ctx context.Context, g grant, found row, before *advance)
 	if ended := g.ended(); ended != nil {
 		return ended
 	}
-	if now, _ := fencing.Of(g.holder); now.Token != g.token {
+	if now, _ := fencing.Of(g.holder); now.Token != g.token && !g.isGroup() {
 		return fmt.Errorf("%w: the hold of %q was upgraded", ErrStale, g.Name)
 	}
 	switch {

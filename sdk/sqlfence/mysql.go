@@ -83,14 +83,14 @@ func checkMySQL(g grant, query queryFunc) (row, error) {
 	return found, nil
 }
 
-func (f *Fence) runMySQL(ctx context.Context, g grant, opts *sql.TxOptions, fn func(*sql.Tx) error) (found row, err error) {
+func (f *Fence) runMySQL(ctx context.Context, all []grant, opts *sql.TxOptions, fn func(*sql.Tx) error) (*mismatch, error) {
 	v, err := f.flavorOf(ctx)
 	if err != nil {
-		return row{}, err
+		return nil, err
 	}
 	conn, tx, err := begin(ctx, f.db, opts)
 	if err != nil {
-		return row{}, err
+		return nil, err
 	}
 	defer conn.Close()
 	restore := fmt.Sprintf(mysqlRestore, v.timeout)
@@ -99,17 +99,20 @@ func (f *Fence) runMySQL(ctx context.Context, g grant, opts *sql.TxOptions, fn f
 		_ = tx.Rollback() // it may have ended; the cleanup rolls back if that is needed
 		cleanUp(ctx, conn, cleanup...)
 	}()
-	for _, statement := range v.batch(fmt.Sprintf(mysqlSettings, v.timeout, g.idleIn(time.Second)), "SAVEPOINT conclave_fence", mark(g),
-		fmt.Sprintf("SELECT origin, token FROM conclave_fence WHERE id = %d LOCK IN SHARE MODE", g.id)) {
-		if found, err = scanRow(tx.QueryRowContext(ctx, statement)); err != nil {
-			return row{}, err
+	first := []string{fmt.Sprintf(mysqlSettings, v.timeout, all[0].idleIn(time.Second)), "SAVEPOINT conclave_fence"}
+	other, err := lockAll(all, func(g grant) (found row, err error) {
+		statements := v.batch(append(first, mark(g), fmt.Sprintf("SELECT origin, token FROM conclave_fence WHERE id = %d LOCK IN SHARE MODE", g.id))...)
+		first = nil
+		for i := 0; err == nil && i < len(statements); i++ {
+			found, err = scanRow(tx.QueryRowContext(ctx, statements[i]))
 		}
-	}
-	if found != g.row {
-		return found, nil
+		return found, err
+	})
+	if other != nil {
+		return other, err
 	}
 	if err := fn(tx); err != nil {
-		return found, err
+		return nil, err
 	}
 	commit, afterCommit := []string{"RELEASE SAVEPOINT conclave_fence", "COMMIT"}, []string{restore}
 	if v.compound {
@@ -118,14 +121,14 @@ func (f *Fence) runMySQL(ctx context.Context, g grant, opts *sql.TxOptions, fn f
 	for _, statement := range commit {
 		if _, err := tx.ExecContext(ctx, statement); err != nil {
 			if strings.Contains(err.Error(), "SAVEPOINT conclave_fence") {
-				return found, fmt.Errorf("%w: %w", errEnded, err)
+				return nil, fmt.Errorf("%w: %w", errEnded, err)
 			}
-			return found, err
+			return nil, err
 		}
 	}
 	cleanup = afterCommit
 	_ = tx.Commit() // only ends tx for database/sql; an error cannot undo the commit above
-	return found, nil
+	return nil, nil
 }
 
 // cleanUp runs the statements that restore a connection, or else discards the connection.

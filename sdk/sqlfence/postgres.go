@@ -91,32 +91,34 @@ func lockPostgres(g grant, query queryFunc) (row, error) {
 	return scanRow(query(postgresCheck, g.id, strconv.FormatInt(g.idleIn(time.Millisecond), 10)), new(string))
 }
 
-func runPostgres(ctx context.Context, db *sql.DB, g grant, opts *sql.TxOptions, fn func(*sql.Tx) error) (row, error) {
+func runPostgres(ctx context.Context, db *sql.DB, all []grant, opts *sql.TxOptions, fn func(*sql.Tx) error) (*mismatch, error) {
 	given := cmp.Or(opts, &sql.TxOptions{})
 	// A read-only transaction cannot lock a row, so it becomes read-only after the check.
 	conn, tx, err := begin(ctx, db, &sql.TxOptions{Isolation: given.Isolation})
 	if err != nil {
-		return row{}, err
+		return nil, err
 	}
 	defer conn.Close()
 	defer func() { _ = tx.Rollback() }() // fails only if the transaction or its connection has ended
-	found, err := lockPostgres(g, func(query string, args ...any) scanner { return tx.QueryRowContext(ctx, query, args...) })
-	if err != nil || found != g.row {
-		return found, err
+	other, err := lockAll(all, func(g grant) (row, error) {
+		return lockPostgres(g, func(query string, args ...any) scanner { return tx.QueryRowContext(ctx, query, args...) })
+	})
+	if other != nil {
+		return other, err
 	}
 	if given.ReadOnly {
 		if _, err := tx.ExecContext(ctx, "SET TRANSACTION READ ONLY"); err != nil {
-			return found, fmt.Errorf("sqlfence: making the transaction read-only: %w", err)
+			return nil, fmt.Errorf("sqlfence: making the transaction read-only: %w", err)
 		}
 	}
 	if err := fn(tx); err != nil {
-		return found, err
+		return nil, err
 	}
 	// After a cancellation, database/sql rolls back and closes conn concurrently.
 	if ctx.Err() != nil || isIdlePgx(conn) {
-		return found, cmp.Or(ctx.Err(), errEnded)
+		return nil, cmp.Or(ctx.Err(), errEnded)
 	}
-	return found, tx.Commit()
+	return nil, tx.Commit()
 }
 
 // isIdlePgx reports whether conn belongs to pgx and has no transaction. pgx would report a successful

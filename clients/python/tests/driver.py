@@ -21,6 +21,8 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "src"))
 
+from driver_partitions import PartitionRequests
+
 import conclave
 from driver_blocks import Block
 from wire import Request, block_log, emit, locks, settings, skip, stall
@@ -43,7 +45,9 @@ def spawn(target):
     threading.Thread(target=target, daemon=True).start()
 
 
-class Operation(Request):
+class Operation(Request, PartitionRequests):
+    client = client
+
     def __init__(self, line):
         super().__init__(line)
         self.stop = conclave.Stop()

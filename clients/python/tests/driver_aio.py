@@ -14,6 +14,8 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "src"))
 
+from driver_partitions import AsyncPartitionRequests
+
 import conclave
 from driver_blocks_aio import Block, input_ended
 from wire import Request, block_log, emit, locks, settings, skip, stall
@@ -33,7 +35,9 @@ def http_client(service, direct, zone, where):
     return httpx.AsyncClient(transport=transport, timeout=15)
 
 
-class Operation(Request):
+class Operation(Request, AsyncPartitionRequests):
+    client = client
+
     def __init__(self, line):
         super().__init__(line)
         self.handlers = {}

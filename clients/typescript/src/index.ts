@@ -46,6 +46,7 @@ export type {
   ObservedOutcome,
   Observer,
 } from "./observer.js";
+export type { Ownership, PartitionOwner } from "./partition-owners.js";
 export type { Partitions, PartitionsOptions, PartitionsRunOptions } from "./partitions.js";
 export { type Enqueued, PartlyEnqueuedError } from "./produce.js";
 export type { CancelOptions, EnqueueOptions, Queue, QueueStats } from "./queue.js";
@@ -57,7 +58,7 @@ export type { CallOptions } from "./rpc/rpc.js";
 export type { TlsOptions } from "./rpc/tls.js";
 export type { Schedule, ScheduleDefinition, ScheduleInfo } from "./schedule.js";
 export type { Session, SessionOptions } from "./session.js";
-export type { Share } from "./share.js";
+export type { Partition, Share } from "./share.js";
 export type { SqlConnection, SqlDatabase, SqlOrm } from "./sql/connection.js";
 export { FenceOriginError, SqlFence, type SqlFenceOptions } from "./sql/fence.js";
 export { type OutboxJobOptions, SqlOutbox, type SqlOutboxOptions } from "./sql/outbox.js";

@@ -114,7 +114,7 @@ export function fencesOf(options: WriteOptions): Fence[] {
 
 export function toGuards(options: WriteOptions): Fence["guard"][] {
   return fencesOf(options).map((fence) => {
-    fence.check();
+    (fence.checkHeld ?? fence.check).call(fence);
     return fence.guard;
   });
 }

@@ -69,7 +69,7 @@ export const knownOptions = {
   handOver: names({ ...call, to: true, reason: true }),
   barrier: names({ onLoss: true }),
   enter: names({ ...call, ...session }),
-  partitions: names({ weight: true }),
+  partitions: names({ weight: true, value: true }),
   partitionsRun: names({ signal, ...session }),
   view: names({ ...call, parse: true }),
   kick: names({ ...call, ids: true, state: true }),

@@ -1,32 +1,24 @@
 import { AsyncLocalStorage } from "node:async_hooks";
-import {
-  afterStart,
-  createError,
-  hasReason,
-  isTransient,
-  LostError,
-  messageOf,
-  namedIfRejected,
-  released,
-} from "./errors.js";
+import { createHash } from "node:crypto";
+import { afterStart, createError, hasReason, isTransient, LostError, messageOf, released } from "./errors.js";
 import { LeaseService } from "./gen/conclave/v1/lease_pb.js";
-import { type GroupMember, PartitionService } from "./gen/conclave/v1/partition_pb.js";
-import { Lost_Kind } from "./gen/conclave/v1/types_pb.js";
-import { acquire } from "./lease/acquire.js";
 import { Block } from "./lease/block.js";
 import { WaitScope } from "./lease/enclosing.js";
 import { Grant } from "./lease/grants.js";
 import type { Lease } from "./lease/lease.js";
 import type { Leases } from "./lease/leases.js";
+import { type Assignment, type Code, type End, type Join, Member } from "./member.js";
 import { checkOptions, knownOptions } from "./options.js";
+import { type Calls, Dispatcher } from "./partition-each.js";
+import { type Ownership, observeOwners } from "./partition-owners.js";
 import type { SessionOptions } from "./session.js";
-import { Share } from "./share.js";
+import { type Partition, Share } from "./share.js";
 import { causedBy, onAbort, pause, Scope } from "./util/abort.js";
-import { checkCount, checkFunction, checkName, checkSignal } from "./util/arguments.js";
-import { type InContext, inBackground } from "./util/background.js";
+import { checkCount, checkFunction, checkName, checkSignal, checkString } from "./util/arguments.js";
+import { inBackground } from "./util/background.js";
 import { Backoff } from "./util/backoff.js";
+import { type Data, toValue } from "./values.js";
 
-const { method } = PartitionService;
 /** How long a member waits for the rest of its quota. Most of it comes within moments, and each change restarts the work. */
 const patienceMs = 1000;
 /** How long a membership must last to reset the backoff. */
@@ -35,10 +27,12 @@ const steadyMs = 5000;
 export interface PartitionsOptions {
   /** A member with the weight 2 gets twice as many partitions; up to 1000. Default: 1. */
   weight?: number;
+  /** What observers see of this member, such as its address; up to 1 KiB. */
+  value?: Data;
 }
 
 export interface PartitionsRunOptions extends SessionOptions {
-  /** Stops the loop: it aborts `share.signal`, waits for the callback and leaves the group. */
+  /** Stops the loop: it signals the callbacks, waits for them and leaves the group. */
   signal?: AbortSignal;
 }
 
@@ -46,14 +40,13 @@ export interface PartitionsRunOptions extends SessionOptions {
 export class Partitions {
   readonly name: string;
   readonly #leases: Leases;
-  readonly #of: number;
-  readonly #weight: number;
+  readonly #join: Join;
 
-  constructor(leases: Leases, name: string, of: number, { weight = 1 }: PartitionsOptions) {
+  constructor(leases: Leases, name: string, of: number, { weight = 1, value }: PartitionsOptions) {
     this.name = checkName("the name of a partition group", name);
     this.#leases = leases;
-    this.#of = checkCount("the number of partitions", of);
-    this.#weight = checkCount("weight", weight);
+    this.#join = { name, of: checkCount("the number of partitions", of), weight: checkCount("weight", weight) };
+    if (value !== undefined) this.#join.value = toValue(value);
   }
 
   /**
@@ -65,13 +58,51 @@ export class Partitions {
   async run(work: (share: Share) => unknown, options: PartitionsRunOptions = {}): Promise<void> {
     checkOptions("partitions.run", options, knownOptions.partitionsRun);
     checkFunction("the callback", work);
+    await this.#takePart(options, (member, code) => new Membership(member, code, work).run());
+  }
+
+  /**
+   * Joins the group, and calls `work` for each partition that this member owns. A rebalance aborts the `signal` of only
+   * the partitions that move, and each moves once its own call has ended. If `work` returns or throws before its signal,
+   * its error is logged, and it is called again after a backoff of up to 10 s. Two calls for one partition never overlap.
+   * It joins again after a lost session. It leaves and ends when the signal aborts or the client closes, and rejects
+   * with a `LostError` if an administrator removes the member.
+   */
+  async runEach(work: (partition: Partition) => unknown, options: PartitionsRunOptions = {}): Promise<void> {
+    checkOptions("partitions.runEach", options, knownOptions.partitionsRun);
+    checkFunction("the callback", work);
+    const calls: Calls = { work, latest: new Map() };
+    try {
+      await this.#takePart(options, (member, code) => new Dispatcher(member, code, calls).run());
+    } finally {
+      await Promise.all(calls.latest.values());
+    }
+  }
+
+  /** Returns the partition of a key, which is the same in every client. It sends nothing. */
+  partitionOf(key: string | Uint8Array): number {
+    const hash = createHash("sha256").update(key instanceof Uint8Array ? key : checkString("the key", key));
+    return hash.digest().readUInt32BE() % this.#join.of;
+  }
+
+  /**
+   * Yields the owner of every partition, and then each change. It does not join the group. After a reconnect, it
+   * continues with the owners at that time. Only a guard proves that one is current.
+   */
+  async *observe(options: { signal?: AbortSignal } = {}): AsyncGenerator<Ownership, void> {
+    checkOptions("observe", options, knownOptions.stream);
+    yield* observeOwners(this.#leases.rpc, { name: this.name, of: this.#join.of }, options.signal);
+  }
+
+  /** Calls `serve` for one membership after the other. */
+  async #takePart(options: PartitionsRunOptions, serve: (member: Member, code: Code) => Promise<End>): Promise<void> {
     const { log, closing } = this.#leases.rpc;
     const settings = this.#leases.settings(options);
     closing.throwIfAborted();
     using enclosing = new WaitScope();
     using stop = new Scope(checkSignal(options.signal), closing);
     using wait = new Scope(stop, enclosing);
-    const code = { work, stop, wait, enclosing, inCaller: AsyncLocalStorage.snapshot(), ran: false };
+    const code = { stop, wait, enclosing, inCaller: AsyncLocalStorage.snapshot(), ran: false };
     const failure = await inBackground(async (): Promise<End> => {
       for (const backoff = new Backoff(); !stop.aborted; await pause(backoff.next(), { signal: wait })) {
         const began = performance.now();
@@ -79,7 +110,9 @@ export class Partitions {
         try {
           enclosing.throwIfAborted();
           lease = await this.#leases.open(settings, { signal: wait });
-          return await new Membership(lease, this.name, code).run(this.#of, this.#weight);
+          const member = new Member(lease, this.name);
+          await member.join(this.#join, wait);
+          return await serve(member, code);
         } catch (error) {
           if (stop.aborted) break;
           enclosing.throwIfAborted();
@@ -96,55 +129,33 @@ export class Partitions {
   }
 }
 
-/** The application's side of one `run`. */
-interface Code {
-  work(share: Share): unknown;
-  inCaller: InContext;
-  /** Aborts when the loop is stopped. `wait` also aborts with `enclosing`. */
-  stop: Scope;
-  wait: Scope;
-  enclosing: WaitScope;
-  ran: boolean;
-}
-
-/** What a member had at one revision. The grant ends at the next change. */
-interface Assignment {
-  member: GroupMember;
-  grant: Grant;
-}
-
-/** How a membership has ended by itself. */
-type End = { error: unknown } | undefined;
-
-/** One session's membership in a group. */
+/** Calls the callback of `run` with one share after the other. */
 class Membership {
+  readonly #member: Member;
   readonly #lease: Lease;
-  readonly #name: string;
   readonly #code: Code;
+  readonly #work: (share: Share) => unknown;
   readonly #line: string;
 
-  constructor(lease: Lease, name: string, code: Code) {
-    this.#lease = lease;
-    this.#name = name;
+  constructor(member: Member, code: Code, work: (share: Share) => unknown) {
+    this.#member = member;
+    this.#lease = member.lease;
     this.#code = code;
-    this.#line = `partition group "${name}"`;
+    this.#work = work;
+    this.#line = member.line;
   }
 
   /** It resolves when the callback has ended by itself, and rejects at a loss or a stop. */
-  async run(of: number, weight: number): Promise<End> {
+  async run(): Promise<End> {
     const lease = this.#lease;
-    const self = { name: this.#name, leaseId: lease.id };
     const signal = this.#code.wait;
-    await lease.call(method.joinGroup, { ...self, of, weight, card: lease.card }, { signal }).catch((error) => {
-      throw namedIfRejected(this.#line, error);
-    });
     for (let leftMs = patienceMs; ; ) {
-      const assignment = await this.#read(signal);
+      const assignment = await this.#member.read(signal);
       const { member, grant } = assignment;
       const count = member.partitions.reduce((sum, { first, last }) => sum + last - first + 1, 0);
       if (member.surplus.length > 0) {
         grant.end(released(`the share of ${this.#line} has changed`));
-        await lease.call(method.yieldPartitions, { ...self, partitions: member.surplus }, { signal });
+        await this.#member.yield(member.surplus, signal);
         continue;
       }
       if (count === 0 || count < member.quota) {
@@ -163,35 +174,17 @@ class Membership {
     }
   }
 
-  async #read(signal: Scope): Promise<Assignment> {
-    const name = this.#name;
-    const { response, grants } = await acquire(this.#lease, {
-      method: method.getGroup,
-      request: { name, leaseId: this.#lease.id },
-      what: this.#line,
-      signal,
-      blocks: false,
-      keys: ({ group }) =>
-        group?.members.map(({ revision }) => ({ kind: Lost_Kind.PARTITIONS, name, token: revision })) ?? [],
-    });
-    const [member, grant] = [response.group?.members[0], grants[0]];
-    if (member && grant) return { member, grant };
-    await this.#lease.keeper.renew(); // the session may have ended
-    this.#lease.check();
-    throw createError("BROKEN", `the share of ${this.#line} was lost (the member was removed)`);
-  }
-
   /** Runs the callback for one share. */
-  async #serve({ member, grant }: Assignment): Promise<End | "changed"> {
+  async #serve({ member, generation, grant }: Assignment): Promise<End | "changed"> {
     const lease = this.#lease;
-    const { work, inCaller, stop } = this.#code;
+    const { inCaller, stop } = this.#code;
     const { telemetry, log } = lease.rpc;
     // A rebalance ends the assignment's grant, but the member keeps its partitions until it yields them.
     const held = new Grant(grant.key, () => {});
     using signal = new Scope(held.lifetime, stop);
     const followed = this.#follow(grant, held, signal);
-    const share = new Share(lease, held, member, signal);
-    const operation = { name: this.#name, kind: "partitions" } as const;
+    const share = new Share({ lease, grant: held, stop: signal, generation }, member.partitions);
+    const operation = { name: this.#member.name, kind: "partitions" } as const;
     const observed = telemetry?.start({ type: "conclave.block", ...operation });
     onAbort(held.lifetime, () => {
       const { reason } = held.lifetime;
@@ -199,7 +192,7 @@ class Membership {
     });
     this.#code.ran = true;
     const block = new Block(lease, held, share);
-    const ending = await inCaller(() => block.run(() => work(share), observed));
+    const ending = await inCaller(() => block.run(() => this.#work(share), observed));
     if (ending.type === "threw" && !signal.aborted) {
       // A guarded write can find the loss of the session before its signal arrives.
       await lease.call(LeaseService.method.getLease, { leaseId: lease.id }, { signal }).catch(() => {});
@@ -228,7 +221,7 @@ class Membership {
       try {
         if (!hasReason(next.reason, "PARTITIONS_CHANGED")) throw next.reason;
         signal.abort(next.reason);
-        ({ grant } = await this.#read(held.lifetime));
+        ({ grant } = await this.#member.read(held.lifetime));
         if (held.lifetime.aborted) grant.end(held.lifetime.reason);
       } catch (error) {
         const message = `the share of ${this.#line} could not be confirmed: ${messageOf(error)}`;

@@ -31,6 +31,14 @@ export interface Fence {
   readonly guard: MessageInitShape<typeof GuardSchema>;
   /** Throws unless it is still held. */
   check(): void;
+  /** @internal Replaces `check` before a write, if that also throws while it is still held. */
+  checkHeld?(): void;
+}
+
+/** @internal What the SQL fence needs for one row. */
+export interface SqlHolder extends Pick<Possession, "name" | "namespace" | "token" | "fencing" | "check" | "verify"> {
+  /** The kind of the row, unless it is that of a hold or a term. */
+  readonly row?: "group" | "partition";
 }
 
 export interface TenureInit {

@@ -20,6 +20,7 @@ import {
   type ViewState,
 } from "../src/index.js";
 import { ApplicationError, type BlockRequest, DriverBlock } from "./driver-blocks.js";
+import { servePartitions } from "./driver-partitions.js";
 
 interface Request extends BlockRequest {
   id: number;
@@ -36,6 +37,7 @@ interface Request extends BlockRequest {
   trace?: string;
   txn?: boolean;
   slots?: number;
+  count: number;
   timeout_ms?: number;
   claim_ms?: number;
   backoff_ms?: number;
@@ -177,7 +179,17 @@ async function spawnJobs(): Promise<undefined> {
   await client.txn({ success: [{ enqueue: next.job("") }] });
 }
 
+const partitions: Operation = (...request) => servePartitions(client, ...request);
+
 const operations: Record<string, Operation> = {
+  each: partitions,
+  share: partitions,
+  owners: partitions,
+  locate: partitions,
+  async resume({ of }) {
+    states.get(of)?.leave?.();
+    return {};
+  },
   lock,
   enter: lock,
   async put({ key, value = "", guard }) {

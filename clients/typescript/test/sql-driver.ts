@@ -1,5 +1,6 @@
 // The TypeScript worker of the database tests; see test/clients/database/doc.go in the repository's root.
 
+import { once } from "node:events";
 import { writeSync } from "node:fs";
 import { createInterface } from "node:readline";
 import * as mariadb from "mariadb";
@@ -10,6 +11,7 @@ import {
   Conclave,
   FenceOriginError,
   type Hold,
+  type Partition,
   type SqlDatabase,
   SqlFence,
   SqlOutbox,
@@ -41,7 +43,7 @@ const lines = createInterface({ input: process.stdin })[Symbol.asyncIterator]();
 let settings: Request;
 let client: Conclave | undefined;
 let database: Database;
-let hold: Hold | Term;
+let hold: Hold | Term | Partition;
 let last: SqlDatabase;
 let prepared: mariadb.Prepare;
 
@@ -121,6 +123,18 @@ async function unfenced(): Promise<void> {
   await database.query("COMMIT");
 }
 
+/** Holds a partition, whose call lasts until its signal. */
+function own(name: string, ttlMs: number): Promise<bigint> {
+  return new Promise((resolve, reject) => {
+    const work = (partition: Partition): Promise<unknown> => {
+      hold = partition;
+      resolve(partition.token);
+      return once(partition.signal, "abort");
+    };
+    client?.partitions(name, 1).runEach(work, { ttlMs }).catch(reject);
+  });
+}
+
 function barrier(): () => Promise<void> {
   const waiting: (() => void)[] = [];
   return () =>
@@ -184,11 +198,12 @@ async function handle(request: Request, connection: SqlDatabase | undefined): Pr
     case "lock": {
       if (!client) throw new Error("not open");
       const options = { ttlMs, shared: kind === "shared", slots: kind === "semaphore" ? 2 : undefined };
+      if (kind === "partition") return own(name, ttlMs);
       hold = await (kind === "election" ? client.election(name).campaign({ ttlMs }) : client.lock(name, options));
       return hold.token;
     }
     case "unlock":
-      return hold.release();
+      return (hold as Hold).release();
     case "await loss":
       return (
         hold.signal.aborted || new Promise((resolve) => hold.signal.addEventListener("abort", () => resolve(true)))

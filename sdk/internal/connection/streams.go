@@ -20,6 +20,11 @@ func (s *Services) ObserveElection(ctx context.Context, req *conclavev1.ObserveE
 	return openQuiet[*conclavev1.ObserveElectionResponse](ctx, s, conclavev1connect.ElectionServiceObserveElectionProcedure, req)
 }
 
+// ObserveGroup follows the owners of a group's partitions.
+func (s *Services) ObserveGroup(ctx context.Context, req *conclavev1.ObserveGroupRequest) (wire.Stream[*conclavev1.ObserveGroupResponse], error) {
+	return openStream[*conclavev1.ObserveGroupResponse](ctx, s, conclavev1connect.PartitionServiceObserveGroupProcedure, req)
+}
+
 // WatchLease follows the losses of a session.
 func (s *Services) WatchLease(ctx context.Context, req *conclavev1.WatchLeaseRequest) (wire.Stream[*conclavev1.WatchLeaseResponse], error) {
 	return openStream[*conclavev1.WatchLeaseResponse](ctx, s, conclavev1connect.LeaseServiceWatchLeaseProcedure, req)

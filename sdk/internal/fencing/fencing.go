@@ -4,6 +4,7 @@ package fencing
 
 import (
 	"context"
+	"fmt"
 	"log/slog"
 	"sync/atomic"
 	"time"
@@ -14,7 +15,7 @@ import (
 
 // Grant is a snapshot of a hold or term.
 type Grant struct {
-	// Kind is "mutex" or "election".
+	// Kind is "mutex", "election", "partition" or "group".
 	Kind  string
 	Name  string
 	Token int64
@@ -28,6 +29,8 @@ type Grant struct {
 	// current after the call began.
 	Verify   func(context.Context) error
 	Warnings *slog.Logger
+	// Group is set for a partition. Its token is the same for all members.
+	Group *Grant
 }
 
 // Source is embedded in a hold or term, and adds nothing to its API.
@@ -35,22 +38,38 @@ type Source struct {
 	grant *grant.Grant
 	// shared reports whether others may have the token now. It is nil if they never may.
 	shared *atomic.Bool
+	// The rest is set for a partition, whose grant is the membership.
+	member *Membership
+	number int
+	token  int64
+}
+
+// Membership is what the partitions of one call share.
+type Membership struct {
+	Life       context.Context
+	Namespace  string
+	Generation int64
+}
+
+// NewPartition returns the Source of a partition.
+func NewPartition(of *grant.Grant, member *Membership, number int, token int64) Source {
+	return Source{grant: of, member: member, number: number, token: token}
 }
 
 // NewSource returns the Source of a grant. shared is nil for a grant that is always exclusive.
-func NewSource(of *grant.Grant, shared *atomic.Bool) Source { return Source{of, shared} }
+func NewSource(of *grant.Grant, shared *atomic.Bool) Source { return Source{grant: of, shared: shared} }
 
 func (s Source) source() Source { return s }
 
-// Of describes a *conclave.Hold or a *conclave.Term, and returns false for any other value.
+// Of describes a hold, a term or a partition that its member runs, and returns false for any other value.
 func Of(holder any) (Grant, bool) {
 	fenced, ok := holder.(interface{ source() Source })
-	if !ok {
+	if !ok || fenced.source().grant == nil {
 		return Grant{}, false
 	}
 	s := fenced.source()
 	key, session := s.grant.CurrentKey(), s.grant.Session()
-	return Grant{
+	found := Grant{
 		Kind:      key.KindName(),
 		Name:      key.Name,
 		Token:     key.Token,
@@ -59,7 +78,13 @@ func Of(holder any) (Grant, bool) {
 		Temporary: sessions.IsTemporary(session.Deadline.Now().Cluster),
 		Verify:    s.verify,
 		Warnings:  session.Client().Warnings,
-	}, true
+	}
+	if s.member != nil {
+		group := found
+		group.Kind, group.Token = "group", s.member.Generation
+		found.Kind, found.Name, found.Token, found.Group = "partition", fmt.Sprint(key.Name, "/", s.number), s.token, &group
+	}
+	return found, true
 }
 
 // verify checks the grant with the service, and ends it if it is lost.

@@ -53,6 +53,8 @@ const (
 var notForGo = map[string]string{
 	"Fork": noFork, "ForkWithoutHooks": noFork, "Presence/Fork": noFork, "Presence/ForkedChildOutlives": noFork,
 	"GreenThreads": noGevent,
+
+	"Partitions/SurrogateKey": "a string is a sequence of bytes",
 }
 
 var notForPython = map[string]string{"UnknownDowngrade": noDowngrade}
@@ -103,6 +105,7 @@ var notForWrapper = map[string]string{
 	"Enclosed/":                              "a nested command is part of the child's process tree, which ends with the grant",
 	"ExitOnLoss/":                            killsItsChild,
 	"Observer/":                              "the CLI has no observer",
+	"Partitions/":                            "a wrapper runs one command for its whole share; cmd/conclave/testdata/script/partitions.txt checks observe and locate",
 	"Presence/":                              "the CLI has no release_on_disconnect, because the descendants of a killed wrapper keep running",
 	"Shared/BrokenLockKeepsItsSession":       oneSession,
 	"Shared/CallersExcludeEachOther":         oneSession,

@@ -5,7 +5,7 @@
 // clients/java/database-tests. A worker reads one JSON request from each line, and writes one response:
 //
 //	open      connects to a namespace, and to a database in a style (a driver and its mode)
-//	lock      acquires a mutex, a shared hold, a semaphore or a term, and returns its token
+//	lock      acquires a mutex, a shared hold, a semaphore, a term or the only partition of a group, and returns its token
 //	unlock    releases it
 //	begin     responds from inside a transaction, and serves requests there
 //	sql       returns a statement's first value; with escape, an error leaves the transaction's block

@@ -7,6 +7,7 @@ import sys
 import threading
 import time
 from collections.abc import AsyncIterator, Awaitable
+from concurrent.futures import Future
 from contextlib import asynccontextmanager, suppress
 from typing import Any
 
@@ -168,11 +169,28 @@ class Worker:
         name, kind, ttl = request["name"], request["kind"], request["ttl"] / 1000
         if kind == "election":
             self.hold = await result(self.client.election(name, ttl=ttl).campaign())
+        elif kind == "partition":
+            self.hold = await self.own(self.client.partitions(name, 1, ttl=ttl))
         else:
             slots = 2 if kind == "semaphore" else None
             lock = self.client.lock(name, ttl=ttl, shared=kind == "shared", slots=slots)
             self.hold = await result(lock.acquire())
         return str(self.hold.token)
+
+    async def own(self, group: Any) -> Any:
+        """Returns a partition, whose call lasts until its signal."""
+        owned = Future[Any]()
+
+        def work(partition: Any) -> Any:
+            owned.set_result(partition)
+            return partition.lost.wait()
+
+        async def join() -> None:
+            with suppress(conclave.Error):
+                await (group.run_each(work) if self.asynchronous else asyncio.to_thread(group.run_each, work))
+
+        self.member = asyncio.create_task(join())
+        return await asyncio.wrap_future(owned)
 
     async def enqueue(self, request: Request, cursor: Any) -> None:
         outbox = conclave.sql.Outbox(

@@ -3,6 +3,7 @@ package database
 import (
 	"context"
 	"database/sql"
+	"errors"
 	"fmt"
 	"os/exec"
 	"path/filepath"
@@ -31,7 +32,7 @@ func newPruner(t *testing.T, db *schema) *pruner { return newPrunerOf(t, db, con
 
 func newPrunerOf(t *testing.T, db *schema, binary string) *pruner {
 	p := &pruner{binary: binary, scene: &scene{T: t, db: db, cluster: sharedCluster(t), name: unique()}}
-	p.env = environment(t, p.cluster, profile.ReadMutexes, profile.ReadElections)
+	p.env = environment(t, p.cluster, profile.ReadMutexes, profile.ReadElections, profile.ReadPartitions)
 	p.says("can be pruned", "tables", "--create")
 	return p
 }
@@ -119,6 +120,16 @@ var pruneCases = map[string]func(*pruner, *conclave.Session){
 		p.says("deleted 1 row", "prune")
 		p.wantFenced(int64(idle.Token()))
 		p.useOnce(session, p.name)
+	},
+	"current partitions": func(p *pruner, session *conclave.Session) {
+		testkit.Must(p, session.Partitions(p.name, 2).Do(p.Context(), func(_ context.Context, mine conclave.Partitions) error {
+			p.db.exec(p, "DELETE FROM conclave_fence")
+			testkit.Must(p, p.commit(mine[0]))
+			p.useOnce(session, p.name)
+			p.says("deleted 1 row", "prune")
+			return errors.Join(p.commit(mine[0]), p.commit(mine[1])) // the second has not recorded its token
+		}))
+		p.says("deleted 3 rows", "prune")
 	},
 	"open transaction": func(p *pruner, session *conclave.Session) {
 		p.useOnce(session, p.name)

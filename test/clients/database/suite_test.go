@@ -63,6 +63,7 @@ var cases = []struct {
 	{"serialization failure", serializationFailure},
 	{"new cluster", newCluster},
 	{"shared holds", sharedHolds},
+	{"partition", partition},
 
 	{"missing table", missingTable},
 	{"wrong dialect", wrongDialect},

@@ -80,10 +80,10 @@ func command(t testing.TB, language string) *exec.Cmd {
 	return exec.Command(goDriver.Path(t))
 }
 
-// environment returns the variables of a client that may only lock, campaign, and do some more tasks.
+// environment returns the variables of a client that may only lock, campaign, join groups, and do some more tasks.
 func environment(t testing.TB, c *profile.Cluster, more ...profile.Task) []string {
 	t.Helper()
-	u, err := c.User(t.Context(), append(more, profile.Lock, profile.Campaign)...)
+	u, err := c.User(t.Context(), append(more, profile.Lock, profile.Campaign, profile.JoinPartitions)...)
 	testkit.Must(t, err)
 	return append(c.CLIEnv(profile.ClientPort, u), "PYTHONPATH="+filepath.Join(manual.Root(t), "clients/python/src"))
 }

@@ -67,6 +67,7 @@ func TestMetricReference(t *testing.T) {
 	reportOutbox(t, first, "o")
 	session := testkit.Value(first.NewSession(ctx))(t)
 	testkit.Value(session.Election("e").Campaign(ctx, ""))(t)
+	joinGroup(t, session, "g")
 	testkit.Value(session.Register(ctx, conclave.Instance{Service: "s", ID: "1", Address: "127.0.0.1:1"}))(t)
 	testkit.Value(first.Schedule("s").Create(ctx, conclave.Schedule{Cron: "@every 1d", Queue: "q"}))(t)
 	testkit.Value(first.Schedule("s").Run(ctx))(t)
@@ -76,6 +77,7 @@ func TestMetricReference(t *testing.T) {
 		t.Fatal(err)
 	}
 	await(t, c, n, 1, "conclave_queue_jobs")
+	awaitGroup(t, c, n)
 	await(t, c, n, 1, "etcd_debugging_mvcc_keys_total")
 	text := awaitNativeCalls(t, c, n)
 	learner := addLearner(t, c)

@@ -123,6 +123,21 @@ var ofRecipes = []Plant{
 		Package: "./recipes/test", Test: "TestTranscripts",
 	},
 	{
+		Name: "mutant_250", Bug: "small groups pile up on their first member",
+		Fault: "F01", Workloads: "recipe-scenarios", Checker: "V1",
+		Package: "./recipes/test", Test: "TestSmallGroupsSpread",
+	},
+	{
+		Name: "mutant_251", Bug: "a member yields a partition whose call is still running",
+		Fault: "F01", Workloads: "Partitions", Checker: "partition: two at work on one",
+		Package: "./sdk/servertest", Test: "TestCallsNeverOverlap",
+	},
+	{
+		Name: "mutant_252", Bug: "observers miss the first owner of a partition",
+		Fault: "F01", Workloads: "recipe-scenarios", Checker: "V10",
+		Package: "./recipes/test", Test: "TestPartitionsStayWithTheirOwners",
+	},
+	{
 		Name: "mutant_75", Bug: "an urgent job does not wait for the running job of its group",
 		Fault: "F01", Workloads: "Queues", Checker: "queue: two claims of a group",
 		Package: "./recipes/test", Test: "TestTranscripts",

@@ -1,6 +1,7 @@
 package workload
 
 import (
+	"cmp"
 	"context"
 	"time"
 
@@ -58,14 +59,44 @@ func (s *sharer) stay(group string) {
 	ctx, cancel := context.WithTimeout(s.load.stopping, s.between(partitionStay/30, partitionStay))
 	defer cancel()
 	lease, weight := int64(s.session.ID()), 1+s.rand.IntN(partitionWeights)
-	err := s.session.Partitions(group, history.PartitionsOf, conclave.Weight(weight)).Do(ctx, func(ctx context.Context, mine conclave.Partitions) error {
-		s.work(ctx, s.share(group, mine, lease, weight))
-		return nil
-	})
+	member := s.session.Partitions(group, history.PartitionsOf, conclave.Weight(weight))
+	var err error
+	if s.chance(3) {
+		err = cmp.Or(member.DoEach(ctx, s.workOnOne(group, weight)), ctx.Err())
+	} else {
+		err = member.Do(ctx, func(ctx context.Context, mine conclave.Partitions) error {
+			s.work(ctx, s.share(group, mine, lease, weight))
+			return nil
+		})
+	}
 	r := s.begin(history.MembershipEnded)
 	r.Key, r.Lease = group, lease
 	if s.over(ctx, &r, err) {
 		s.leave() // it may still be a member
+	}
+}
+
+// workOnOne returns the function for one partition. It is slow to stop for some, and fails after a while for others.
+func (s *sharer) workOnOne(group string, weight int) func(context.Context, conclave.Partition) error {
+	session, slow, salt := s.session, s.between(0, partitionSlow), s.rand.IntN(4)
+	return func(ctx context.Context, p conclave.Partition) error {
+		r := s.share(group, conclave.Partitions{p}, int64(session.ID()), weight)
+		if ctx.Err() != nil {
+			return nil // it was lost before r began
+		}
+		ended := s.watchEnd(session)
+		switch (p.Number + salt) % 4 {
+		case 0:
+			pause.For(ctx, partitionStay/4)
+		case 1:
+			<-ctx.Done()
+			pause.For(session.Context(), slow)
+		default:
+			<-ctx.Done()
+		}
+		r.Return, r.Reason = ended()
+		s.load.history.Add(r)
+		return nil
 	}
 }
 

@@ -22,8 +22,9 @@ from ._lock.info import LockInfo, LockUser
 from ._lock.lock import Hold, Lock
 from ._lock.locks import Locks
 from ._observer import Observer, Operation
+from ._partitions.owners import Ownership, PartitionOwner
 from ._partitions.partitions import Partitions
-from ._partitions.share import Share
+from ._partitions.share import Partition, Share
 from ._queue.follow import JobAttempt, JobEnd, JobInfo
 from ._queue.job import Bury, Job, Later
 from ._queue.produce import Enqueued, PartlyEnqueued
@@ -125,6 +126,9 @@ __all__ = [
     "Observer",
     "Operation",
     "OutcomeUnknown",
+    "Ownership",
+    "Partition",
+    "PartitionOwner",
     "Partitions",
     "PartlyEnqueued",
     "PermissionDenied",

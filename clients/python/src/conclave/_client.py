@@ -301,11 +301,16 @@ class Client:
         of: int,
         *,
         weight: int = 1,
+        value: Data = "",
         ttl: Seconds = DEFAULT_TTL,
         release_on_disconnect: Seconds | None = None,
     ) -> Partitions:
-        """Returns a group that divides the partitions 0 to `of` - 1 among its members, by `weight`."""
-        return Partitions(self._caller, self._core.lifetime(ttl, release_on_disconnect), name, of, weight)
+        """Returns a group that divides the partitions 0 to `of` - 1 among its members, by `weight`.
+
+        `value` is what observers see of this member, such as its address; up to 1 KiB.
+        """
+        lifetime = self._core.lifetime(ttl, release_on_disconnect)
+        return Partitions(self._caller, lifetime, name, of, weight, value)
 
     def election(
         self,

@@ -23,8 +23,9 @@ if TYPE_CHECKING:
     from . import aio
     from ._election import Term
     from ._lock.lock import Hold
+    from ._partitions.share import Partition
 
-    _Holder = Hold | Term | aio.Hold | aio.Term
+    _Holder = Hold | Term | Partition | aio.Hold | aio.Term | aio.Partition
 
 __all__ = ["Fence", "OriginMismatch", "Outbox", "Stale"]
 
@@ -82,9 +83,10 @@ class Fence:
         await self._adapt(True).check(self._tokens(hold, *more))
 
     def _tokens(self, *holds: "_Holder") -> list[Token]:
-        if len(holds) > MAX_HOLDS:
-            raise InvalidArgument(f"a transaction can have at most {MAX_HOLDS} holds, not {len(holds)}")
-        return [Token(hold, self._idle) for hold in holds]
+        tokens = [token for hold in holds for token in Token.all_of(hold, self._idle)]
+        if len(tokens) > MAX_HOLDS:
+            raise InvalidArgument(f"a transaction can have at most {MAX_HOLDS} holds, not {len(tokens)}")
+        return tokens
 
     def _adapt(self, asynchronous: bool) -> Adapter:
         adapter = adapt(self._connection, self._dialect, asynchronous)

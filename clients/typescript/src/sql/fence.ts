@@ -5,7 +5,8 @@ import { Lost_Kind } from "../gen/conclave/v1/types_pb.js";
 import { describeGrant } from "../lease/grants.js";
 import type { Hold } from "../lock.js";
 import { checkOptions } from "../options.js";
-import { Tenure } from "../tenure.js";
+import { Partition } from "../share.js";
+import { type SqlHolder, Tenure } from "../tenure.js";
 import { checkFunction, checkMs, invalid } from "../util/arguments.js";
 import { exempt, forbidding } from "./bypass.js";
 import {
@@ -42,7 +43,7 @@ export interface SqlFenceOptions {
   idleTimeoutMs?: number;
 }
 
-type Holds = Hold | Term | readonly (Hold | Term)[];
+type Holds = Hold | Term | Partition | readonly (Hold | Term | Partition)[];
 
 /** The origin of a sandbox of any client. */
 const sandbox = /^test-[0-9a-f-]{32,36}@\d+$/;
@@ -51,13 +52,13 @@ const sandbox = /^test-[0-9a-f-]{32,36}@\d+$/;
 const maxIdleMs = 24 * 24 * 3600 * 1000;
 
 /** The holders that have recorded their token in some database. */
-const advanced = new WeakSet<Tenure>();
+const advanced = new WeakSet<SqlHolder>();
 /** The end of each holder's latest attempt to record its token. It never rejects. */
-const advancing = new WeakMap<Tenure, Promise<unknown>>();
+const advancing = new WeakMap<SqlHolder, Promise<unknown>>();
 
 /**
- * Makes an SQL database reject the transactions of a former lock holder or leader. The database needs the
- * table conclave_fence, which docs/database.md defines.
+ * Makes an SQL database reject the transactions of a former lock holder, leader or owner of a partition. The
+ * database needs the table conclave_fence, which docs/database.md defines.
  */
 export class SqlFence<Database extends SqlDatabase | SqlOrm> {
   readonly #database: Database;
@@ -137,7 +138,7 @@ export class SqlFence<Database extends SqlDatabase | SqlOrm> {
     }
   }
 
-  #idleOf(...holds: Tenure[]): number {
+  #idleOf(...holds: SqlHolder[]): number {
     return this.#idleMs ?? Math.min(...holds.map((hold) => hold.fencing.ttlMs));
   }
 
@@ -145,12 +146,13 @@ export class SqlFence<Database extends SqlDatabase | SqlOrm> {
    * Records the token. With `trust`, any earlier recording suffices. Callers take turns, because a second statement
    * would wait for the holder's own transactions.
    */
-  async #advance(hold: Tenure, trust: boolean): Promise<void> {
+  async #advance(hold: SqlHolder, trust: boolean): Promise<void> {
     throwIfEnded(hold);
     if (trust && advanced.has(hold)) return;
     const [dialect, stamp, idleMs] = [this.#dialect, stampOf(hold), this.#idleOf(hold)];
     const read = () => this.#run(idleMs, [], undefined, (query) => peek(dialect, query, stamp.id));
-    if (advanced.has(hold) && isRowOf(hold, await read())) return;
+    // Recording a group's token again would wait for the transactions of its other partitions.
+    if ((advanced.has(hold) || hold.row === "group") && isRowOf(hold, await read())) return void advanced.add(hold);
     const turn = Promise.resolve(advancing.get(hold)).then(async () => {
       throwIfEnded(hold);
       if (advanced.has(hold)) {
@@ -176,7 +178,7 @@ export class SqlFence<Database extends SqlDatabase | SqlOrm> {
   /** Runs a transaction that first locks some rows. */
   async #run<T>(
     idleMs: number,
-    holds: Tenure[],
+    holds: SqlHolder[],
     options: object | undefined,
     body: (query: Query, tx: object, gate: Gate, rows: (Row | undefined)[]) => Promise<T>,
   ): Promise<T> {
@@ -212,37 +214,38 @@ export class SqlFence<Database extends SqlDatabase | SqlOrm> {
   }
 }
 
-function checkHolds(given: Holds): Tenure[] {
-  const holds: unknown[] = [given].flat();
-  if (holds.length < 1 || holds.length > maxHolds) throw invalid(`pass 1 to ${maxHolds} holds, not ${holds.length}`);
-  return holds.map((hold) => {
-    if (!(hold instanceof Tenure)) throw invalid("only an exclusive hold or a term can be fenced");
+function checkHolds(given: Holds): SqlHolder[] {
+  const holds = [given].flat().flatMap((hold: unknown): SqlHolder[] => {
+    if (hold instanceof Partition) return hold.rows;
+    if (!(hold instanceof Tenure)) throw invalid("only an exclusive hold, a term or a partition can be fenced");
     if (!hold.fencing.exclusive) {
       throw invalid(`the hold of "${hold.name}" is shared; only an exclusive hold or a term can be fenced`);
     }
-    return hold;
+    return [hold];
   });
+  if (holds.length < 1 || holds.length > maxHolds) throw invalid(`pass 1 to ${maxHolds} holds, not ${holds.length}`);
+  return holds;
 }
 
-function stampOf(hold: Tenure): Stamp {
+function stampOf(hold: SqlHolder): Stamp {
   return { id: idOf(hold), name: hold.name, origin: hold.namespace, token: hold.token };
 }
 
 /** Whether this is a test, and an earlier test has left the row. */
-function inherits({ namespace }: Tenure, found: Row | undefined): boolean {
+function inherits({ namespace }: SqlHolder, found: Row | undefined): boolean {
   return !!found && found.origin !== namespace && sandbox.test(found.origin) && sandbox.test(namespace);
 }
 
-function isRowOf(hold: Tenure, row: Row | undefined): boolean {
+function isRowOf(hold: SqlHolder, row: Row | undefined): boolean {
   return row?.origin === hold.namespace && row.token === hold.token;
 }
 
-function idOf({ fencing: { key } }: Tenure): bigint {
-  const kind = key.kind === Lost_Kind.ELECTION ? "election" : "mutex";
-  return createHash("sha256").update(`${kind}\0${key.name}`).digest().readBigInt64BE();
+function idOf({ row, name, fencing: { key } }: SqlHolder): bigint {
+  const kind = row ?? (key.kind === Lost_Kind.ELECTION ? "election" : "mutex");
+  return createHash("sha256").update(`${kind}\0${name}`).digest().readBigInt64BE();
 }
 
-function throwIfEnded(hold: Tenure): void {
+function throwIfEnded(hold: SqlHolder): void {
   try {
     hold.check();
   } catch (cause) {
@@ -252,7 +255,7 @@ function throwIfEnded(hold: Tenure): void {
 }
 
 /** Prevents a commit that the enclosing block would report as a loss. */
-function throwIfLost(hold: Tenure): void {
+function throwIfLost(hold: SqlHolder): void {
   try {
     hold.check();
   } catch (cause) {
@@ -263,9 +266,9 @@ function throwIfLost(hold: Tenure): void {
 }
 
 /** Rejects, unless the holder is current and the database merely lacks its token. */
-async function explain(hold: Tenure, found: Row | undefined): Promise<void> {
+async function explain(hold: SqlHolder, found: Row | undefined): Promise<void> {
   const { namespace, token } = hold;
-  const what = describeGrant(hold.fencing.key);
+  const what = hold.row ? `${hold.row} "${hold.name}"` : describeGrant(hold.fencing.key);
   try {
     // Only the server can tell a successor's token from that of another cluster.
     await hold.verify();

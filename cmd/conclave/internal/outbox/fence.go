@@ -24,7 +24,7 @@ var (
 	mysqlFloor string
 )
 
-const pruneHelp = `Delete the rows of conclave_fence whose holds and terms have ended, for one namespace.
+const pruneHelp = `Delete the rows of conclave_fence whose holds, terms and partitions have ended, for one namespace.
 Former holders stay fenced. This is safe to run at any time, and to interrupt.
 Run "conclave fence tables --create" once before.
 
@@ -108,19 +108,19 @@ func checkReadsAllLocks(ctx context.Context, c *conclave.Client) error {
 		return err
 	}
 	namespace, _, _ := strings.Cut(c.Namespace(), "@")
-	for _, kind := range []string{"mutex", "election"} {
+	for _, kind := range []string{"mutex", "election", "partition"} {
 		if !slices.ContainsFunc(permissions, func(p conclave.Permission) bool {
 			applies := (p.Namespace == "" || p.Namespace == namespace) && (p.Thing == "" || p.Thing == kind)
 			allNames := p.Name == "" && p.Prefix == "" && len(p.From)+len(p.To) == 0
 			return applies && allNames && (slices.Contains(p.Rights, "read") || slices.Contains(p.Rights, "admin"))
 		}) {
-			return errors.New("pruning must see every holder: grant `read mutex` and `read election` for all names in namespace " + namespace)
+			return errors.New("pruning must see every holder: grant `read mutex`, `read election` and `read partition` for all names in namespace " + namespace)
 		}
 	}
 	return nil
 }
 
-// heldTokens returns the tokens of the current holds and terms, by the ID of their row.
+// heldTokens returns the tokens of the current holds, terms, groups and partitions, by the ID of their row.
 func heldTokens(ctx context.Context, c *conclave.Client) (map[int64]int64, error) {
 	held := make(map[int64]int64)
 	add := func(kind, name string, token conclave.Token) {
@@ -139,6 +139,23 @@ func heldTokens(ctx context.Context, c *conclave.Client) (map[int64]int64, error
 			return nil, err
 		} else if e.Leader != nil {
 			add("election", e.Name, e.Leader.Term)
+		}
+	}
+	for listed, err := range c.Groups(ctx, "") {
+		if err != nil {
+			return nil, err
+		}
+		g, err := c.Group(listed.Name).Info(ctx)
+		if err != nil {
+			return nil, err
+		} else if g.Generation == 0 { // its members cannot use the fence
+			continue
+		}
+		add("group", g.Name, g.Generation)
+		for _, m := range g.Members {
+			for _, p := range slices.Concat(m.Partitions, m.Surplus) {
+				add("partition", fmt.Sprint(g.Name, "/", p.Number), p.Token)
+			}
 		}
 	}
 	return held, nil

@@ -52,6 +52,8 @@ func newPartitionsCommand(a *cli.App) *cobra.Command {
 	group := cli.NewGroup("partitions", "Distribute partitions among processes", partitionsHelp,
 		newPartitionsJoinCommand(a),
 		groups.ShowCommand(a, "show NAME", "Show the members of a group and their partitions", getGroup),
+		newObserveCommand(a),
+		newLocateCommand(a),
 		groups.ListCommand(a, "List groups that have members"),
 		newPartitionsBreakCommand(a))
 	group.Example = partitionsExample
@@ -62,28 +64,30 @@ func newPartitionsJoinCommand(a *cli.App) *cobra.Command {
 	var (
 		session    runner.SessionFlags
 		of, weight int
+		value      string
 	)
 	cmd := &cobra.Command{
 		Use: "join NAME --of N [--weight N] [-- COMMAND...]", Short: "Run a command with a share of the partitions", Long: partitionsJoinHelp,
 		Args: cli.ArgsWithCommand("NAME"), ValidArgsFunction: a.Complete(groups.Names),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			own, command := cli.SplitCommand(cmd, args)
-			if of < 1 || of > 4096 {
-				return cli.UsageErrorf("--of %d: must be the number of partitions, 1 to 4096", of)
+			if err := checkCount(of); err != nil {
+				return err
 			}
 			if weight < 1 || weight > 1000 {
 				return cli.UsageErrorf("--weight %d: must be 1 to 1000", weight)
 			}
-			return joinGroup(cmd.Context(), a, own[0], command, session, of, weight)
+			return joinGroup(cmd.Context(), a, own[0], command, session, of, conclave.Weight(weight), conclave.MemberValue(value))
 		},
 	}
 	session.Define(cmd)
-	cmd.Flags().IntVar(&of, "of", 0, "total number of partitions (required)")
+	defineCount(cmd, &of)
+	cmd.Flags().StringVar(&value, "value", "", "what observers see, such as an address")
 	cmd.Flags().IntVar(&weight, "weight", 1, "relative share of the partitions")
 	return cmd
 }
 
-func joinGroup(ctx context.Context, a *cli.App, name string, command []string, flags runner.SessionFlags, of, weight int) error {
+func joinGroup(ctx context.Context, a *cli.App, name string, command []string, flags runner.SessionFlags, of int, opts ...conclave.GroupOption) error {
 	var grace runner.Grace
 	if command != nil {
 		grace = flags.ReserveGrace(flags.TTL(), flags.TTL())
@@ -103,7 +107,7 @@ func joinGroup(ctx context.Context, a *cli.App, name string, command []string, f
 	idle := context.AfterFunc(ctx, leave)
 	child := &runner.Command{}
 	membership := fmt.Sprintf("the membership of %q", name)
-	group := s.Partitions(name, of, conclave.Weight(weight))
+	group := s.Partitions(name, of, opts...)
 	var lost error // while the command was running
 	err = group.Do(member, func(held context.Context, mine conclave.Partitions) error {
 		if command == nil {
@@ -241,13 +245,14 @@ type groupMemberJSON struct {
 	Tokens     string           `json:"tokens"`
 	Surplus    string           `json:"surplus,omitempty"`
 	Asked      time.Time        `json:"asked,omitzero"`
+	Value      string           `json:"value,omitempty"`
 }
 
 func groupView(g *conclave.GroupInfo) groupJSON {
 	view := groupJSON{Name: g.Name, Of: g.Of, Size: g.Size}
 	for _, m := range g.Members {
 		view.Members = append(view.Members, groupMemberJSON{
-			m.Lease, output.NewCard(&m.Card), m.Weight, m.Quota, m.Partitions.String(), tokensOf(m.Partitions), m.Surplus.String(), m.Asked,
+			m.Lease, output.NewCard(&m.Card), m.Weight, m.Quota, m.Partitions.String(), tokensOf(m.Partitions), m.Surplus.String(), m.Asked, string(m.Value),
 		})
 	}
 	return view

@@ -29,6 +29,7 @@ type request struct {
 	Parse, Background              bool
 	Delay                          int64 `json:"delay_ms"`
 	Slots, Concurrency             int
+	Count, Slow, Fail              int
 	Revision                       conclave.Revision
 	Job                            conclave.JobID
 	TTL                            int64 `json:"ttl_ms"`

@@ -46,6 +46,8 @@ func (o *operation) run() (fields, error) {
 		return o.lock()
 	case "block":
 		return o.block()
+	case "each", "share", "resume", "owners", "locate":
+		return o.partitions()
 	case "close":
 		return nil, client.Close()
 	case "step":

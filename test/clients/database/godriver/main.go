@@ -169,6 +169,16 @@ func (w *worker) lock(ctx context.Context, r request) (_ conclave.Token, err err
 		}
 		w.holder = term
 		return term.Number(), nil
+	case "partition":
+		owned := make(chan conclave.Partition)
+		go s.Partitions(r.Name, 1).DoEach(ctx, func(ctx context.Context, p conclave.Partition) error {
+			owned <- p
+			<-ctx.Done()
+			return nil
+		})
+		p := <-owned
+		w.holder = p
+		return p.Token, nil
 	case "shared":
 		mutex = s.Mutex(r.Name, conclave.Shared())
 	case "semaphore":

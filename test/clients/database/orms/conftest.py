@@ -35,6 +35,12 @@ def hold(conclave_sandbox: Sandbox) -> conclave.Hold:
 
 
 @pytest.fixture
+def group(hold: conclave.Hold, conclave_sandbox: Sandbox) -> conclave.Partitions:
+    """It has the name of the lock."""
+    return conclave_sandbox.client.partitions(hold.name, 2, ttl=120)
+
+
+@pytest.fixture
 def raw() -> Iterator[Any]:
     """A driver's connection in autocommit mode."""
     with observer.connect() as connection:

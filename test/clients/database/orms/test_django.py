@@ -8,7 +8,7 @@ from bank.models import Account
 from django import test
 from django.db import connection, connections, transaction
 
-from conclave import Error, Hold, InvalidArgument
+from conclave import Error, Hold, InvalidArgument, Partitions, Share
 from conclave.sql import Fence, Outbox
 from conclave.testing import Sandbox
 from conftest import DIALECT, booked, sql
@@ -20,6 +20,17 @@ def pay() -> None:
     Outbox().add(connection, "receipts", "1")
     balance = Account.objects.select_for_update().get(id=1).balance
     Account.objects.update_or_create(id=1, defaults={"balance": balance + 10})
+
+
+def test_partitions(group: Partitions, hold: Hold) -> None:
+    def work(share: Share) -> None:
+        for holder in (share.guard(0), share.guard(1), hold, share.guard(0)):
+            with fence.transaction(holder):
+                pay()
+
+    group.run(work)
+    group.run(work)
+    assert booked() == (80, 8)
 
 
 def test_atomic_and_on_commit(hold: Hold) -> None:

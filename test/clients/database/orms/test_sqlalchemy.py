@@ -11,7 +11,7 @@ from sqlalchemy.ext.asyncio import AsyncSession
 from sqlalchemy.orm import Session, registry, scoped_session, sessionmaker
 from sqlalchemy.orm.exc import StaleDataError
 
-from conclave import Error, Hold, InvalidArgument, LockLost
+from conclave import Error, Hold, InvalidArgument, LockLost, Partitions, Share
 from conclave.sql import Fence, OriginMismatch, Outbox, Stale
 from conclave.testing import Sandbox
 from conftest import DIALECT, booked, observer, sql
@@ -25,6 +25,19 @@ other = blocking_engine()
 def pay(session: Session) -> None:
     Outbox().add(session, "receipts", "1")
     session.get_one(Account, 1).balance += 10
+
+
+def test_partitions(group: Partitions) -> None:
+    def work(share: Share) -> None:
+        with sessions() as session, Fence(session, DIALECT).transaction(share.guard(0)):
+            pay(session)
+        with sessions() as session, session.begin():
+            Fence(session, DIALECT).check(share.guard(0), share.guard(1))
+            pay(session)
+
+    group.run(work)
+    group.run(work)
+    assert booked() == (40, 4)
 
 
 def test_rollbacks_and_savepoints(hold: Hold) -> None:

@@ -1,1 +1,1 @@
-"""Partition groups: the membership in `partitions`, and the partitions of one member in `share`."""
+"""Partition groups."""

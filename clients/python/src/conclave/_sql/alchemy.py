@@ -10,10 +10,10 @@ from typing import Any
 from sqlalchemy import event, inspect, orm, util
 from sqlalchemy.engine import Connection
 
-from .._lease.tenure import Tenure
 from .._runtime.signal import Signal
 from ..errors import Error, InvalidArgument
 from .alchemy_bypass import forbid_others
+from .dialects import Holder
 from .orm import Link, Orm, private
 from .statements import ENDED, numbered
 from .token import Token, raise_if_lost
@@ -103,7 +103,7 @@ class _Link(Link):
     async def wait(self, signal: Signal) -> None:
         await self._suspend(super().wait(signal))
 
-    async def verify(self, tenure: Tenure) -> None:
+    async def verify(self, tenure: Holder) -> None:
         await self._suspend(super().verify(tenure))
 
     async def _suspend(self, steps: Any) -> None:
@@ -129,7 +129,7 @@ class _Guard:
         self.tokens: list[Token] = []
         self.confirms: list[Callable[[], None]] = []
         self._allow_others: list[Callable[[], None]] = []
-        self._kept: dict[Tenure, Token] = {}
+        self._kept: dict[Holder, Token] = {}
         self._unsubscribe: list[Callable[[], bool]] = []
         self._is_fencing = False
         if isinstance(owner, orm.Session):

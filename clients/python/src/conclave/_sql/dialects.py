@@ -8,6 +8,7 @@ from functools import cache
 from typing import Any, TypeVar
 
 from .._lease.tenure import Tenure
+from .._partitions.share import Partition
 from .._runtime.log import log
 from .._runtime.signal import Signal
 from .._runtime.steps import block
@@ -21,6 +22,8 @@ _TESTED = {"psycopg", "psycopg2", "asyncpg", "pymysql", "mysqldb", "aiomysql"}
 
 _in_use: dict[int, "Connection"] = {}
 """The reserved connections, by the identity of the driver's object."""
+
+Holder = Tenure | Partition
 
 
 def complete(steps: Coroutine[Any, Any, _T]) -> _T:
@@ -164,7 +167,7 @@ class Connection:
 
         await fired(signal)
 
-    async def verify(self, tenure: Tenure) -> None:
+    async def verify(self, tenure: Holder) -> None:
         if not self.asynchronous:
             block(tenure._verify())
             return

@@ -7,20 +7,20 @@ import weakref
 from collections.abc import Iterable
 
 from .._election import Term
-from .._lease.tenure import Tenure
 from .._lock.lock import Hold
+from .._partitions.share import Partition
 from .._runtime.clock import now
 from .._runtime.signal import Signal
 from ..errors import Error, InvalidArgument, LockLost, Lost
-from .dialects import Connection
+from .dialects import Connection, Holder
 from .statements import Row
 
 _SANDBOX = re.compile(r"test-[0-9a-f-]{32,36}@\d+")
 """The origin of a sandbox of any client."""
 
-_advanced: weakref.WeakKeyDictionary[Tenure, float] = weakref.WeakKeyDictionary()
+_advanced: weakref.WeakKeyDictionary[Holder, float] = weakref.WeakKeyDictionary()
 """The holders that have recorded their token in some database, and when."""
-_advancing: dict[Tenure, Signal] = {}
+_advancing: dict[Holder, Signal] = {}
 """The holders that are recording their token, until their signal fires."""
 
 
@@ -37,28 +37,41 @@ class Token:
 
     def __init__(self, hold: object, idle: float | None) -> None:
         tenure = getattr(hold, "_sync", hold)
-        if not isinstance(tenure, Hold | Term) or len(tenure._keys) > 1:
-            raise InvalidArgument(f"only an exclusive hold of one lock or a term can be fenced, not {hold!r}")
-        if not tenure._exclusive:
+        if isinstance(tenure, Partition):
+            kind, self._name = tenure._row
+        elif not isinstance(tenure, Hold | Term) or len(tenure._keys) > 1:
+            raise InvalidArgument(
+                f"only an exclusive hold of one lock, a term or a partition can be fenced, not {hold!r}"
+            )
+        elif not tenure._exclusive:
             raise InvalidArgument(
                 f"the hold of {tenure.name!r} is shared; only an exclusive hold or a term can be fenced"
             )
-        self._tenure, self._key = tenure, tenure._grant.key
-        kind = "election" if self._key.kind == "KIND_ELECTION" else "mutex"
-        digest = hashlib.sha256(f"{kind}\0{tenure.name}".encode()).digest()
+        else:
+            kind, self._name = "election" if isinstance(tenure, Term) else "mutex", tenure.name
+        self._tenure: Holder = tenure
+        self._key = f"{kind} {self._name!r}" if isinstance(tenure, Partition) else str(tenure._grant.key)
+        self._is_group = kind == "group"
+        digest = hashlib.sha256(f"{kind}\0{self._name}".encode()).digest()
         self._id = int.from_bytes(digest[:8], "big", signed=True)
         self.row = Row(tenure.namespace, tenure.token)
         self.idle: float = idle or tenure._ttl
         self.is_late = False
 
+    @classmethod
+    def all_of(cls, hold: object, idle: float | None) -> list["Token"]:
+        """A partition has two rows."""
+        own = cls(hold, idle)
+        return [cls(own.holder._group, idle), own] if isinstance(own.holder, Partition) else [own]
+
     @property
-    def holder(self) -> Tenure:
+    def holder(self) -> Holder:
         return self._tenure
 
     @property
     def recorded_at(self) -> float:
         """The time since which no previous holder can commit."""
-        return _advanced.get(self._tenure) or now()
+        return now() if self._is_group else _advanced.get(self._tenure) or now()
 
     def is_in_use(self) -> bool:
         """Whether the holder's block has yet to end, or its release to begin. It may have been lost."""
@@ -91,6 +104,10 @@ class Token:
         tenure, mine = self._tenure, Signal()
         self.raise_if_ended()
         if tenure in _advanced and (trust or await self._read(db) == self.row):
+            return
+        # Recording a group's token again would wait for the transactions of its other partitions.
+        if self._is_group and tenure not in _advanced and await self._read(db) == self.row:
+            _advanced.setdefault(tenure, now())
             return
         while (other := _advancing.setdefault(tenure, mine)) is not mine:
             await db.wait(other)
@@ -153,7 +170,7 @@ class Token:
             found = await db.sql.peek(self._id) if _SANDBOX.fullmatch(self.row.origin) else None
             if found and self._inherits(found):
                 await db.sql.reset(self._id, found, self.row.origin)
-            await db.sql.record(self._id, self._tenure.name, self.row, self.idle)
+            await db.sql.record(self._id, self._name, self.row, self.idle)
         except Exception as error:
             error.add_note("conclave: raised while recording the token in the table conclave_fence")
             raise

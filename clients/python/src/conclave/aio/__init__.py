@@ -9,7 +9,7 @@ cancels the block, leader or handler that relies on it, and canceling a wait und
 
 from ._bridge import Opening, Stream
 from ._client import Client
-from ._groups import Barrier, Partitions, Round, Share
+from ._groups import Barrier, Partition, Partitions, Round, Share
 from ._holds import Election, Hold, Lock, Locks, Registration, Session, Term
 from ._owned import Loss
 from ._recipes import Balancer, Counter, Job, Queue, RateLimit, Schedule
@@ -27,6 +27,7 @@ __all__ = [
     "Locks",
     "Loss",
     "Opening",
+    "Partition",
     "Partitions",
     "Queue",
     "RateLimit",

@@ -20,7 +20,7 @@ from .._runtime.signal import Signal
 from .._runtime.steps import T, steps_of
 from .._settings.config import FilePath
 from .._settings.lifetime import DEFAULT_TTL
-from .._values import Seconds
+from .._values import Data, Seconds
 from ._bridge import Bridge, Opening, Stream, bridged, fired, on_loop, run
 from ._groups import Barrier, Partitions
 from ._holds import Election, Lock, Locks, Registration, Session
@@ -230,12 +230,16 @@ class Client(Bridge[_client.Client]):
         of: int,
         *,
         weight: int = 1,
+        value: Data = "",
         ttl: Seconds = DEFAULT_TTL,
         release_on_disconnect: Seconds | None = None,
     ) -> Partitions:
-        """Returns a group that divides the partitions 0 to `of` - 1 among its members, by `weight`."""
+        """Returns a group that divides the partitions 0 to `of` - 1 among its members, by `weight`.
+
+        `value` is what observers see of this member, such as its address; up to 1 KiB.
+        """
         group = self._sync.partitions(
-            name, of, weight=weight, ttl=ttl, release_on_disconnect=release_on_disconnect
+            name, of, weight=weight, value=value, ttl=ttl, release_on_disconnect=release_on_disconnect
         )
         return Partitions(self._core, group)
 

@@ -1,16 +1,22 @@
 """Barriers and partition groups."""
 
 from collections.abc import Awaitable, Callable
+from contextvars import copy_context
+from operator import methodcaller
 
-from .. import _barrier
+from .. import _barrier, api
 from .._partitions import partitions as _partitions
 from .._partitions import share as _share
+from .._partitions.owners import Ownership
 from .._rpc.core import Core
-from .._runtime.steps import steps_of
-from ._bridge import Bridge, run
+from .._runtime.signal import Signal
+from .._runtime.steps import Steps, steps_of
+from .._values import Data
+from ..errors import Canceled
+from ._bridge import Bridge, Stream, run
 from ._holds import Reusable
-from ._owned import Block, Fenced
-from ._tasks import Tasks
+from ._owned import Block, Fenced, Owned
+from ._tasks import Tasks, final_outcome
 
 
 class Round(Fenced[_barrier.Round], Block):
@@ -51,8 +57,24 @@ class Share(Fenced[_share.Share]):
         """The fencing token of each partition."""
 
     def guard(self, partition: int) -> _share.Partition:
-        """Returns the `guard` for a write that only the owner of the partition may make."""
+        """Returns one partition, as the `guard` of a write or for the SQL fence."""
         return self._sync.guard(partition)
+
+
+class Partition(Owned[_share.Partition]):
+    """A partition that this member owns. It guards writes and fences SQL, also after a rebalance."""
+
+    def __init__(self, core: Core, sync: _share.Partition) -> None:
+        super().__init__(core, sync)
+        self.name = sync.name
+        """That of the group."""
+        self.number = sync.number
+        self.token = sync.token
+        """The fencing token, which is higher than that of every earlier owner."""
+        self.namespace = sync.namespace
+
+    def _guard(self) -> api.Guard:
+        return self._sync._guard()
 
 
 class Partitions(Bridge[_partitions.Partitions]):
@@ -72,3 +94,36 @@ class Partitions(Bridge[_partitions.Partitions]):
             return await tasks.run(lambda: work(Share(self._core, share)), share, lambda c: c.follow(signal))
 
         await tasks.serve(self._sync._run(serve, tasks.stop._signal))
+
+    async def run_each(self, work: Callable[[Partition], Awaitable[object]]) -> None:
+        """Joins the group, and awaits `work(partition)` in a task for each partition that this member owns.
+
+        A rebalance cancels only the tasks of the partitions that move. If the caller is canceled, `run_each`
+        cancels all, waits for them and leaves the group. See conclave.Partitions.run_each.
+        """
+        core, tasks = self._core, Tasks(self._core)
+
+        async def call(share: _share.Share) -> object:
+            try:
+                return await final_outcome(work(Partition(core, share.guard(share.partitions[0]))))
+            finally:  # the tasks that it has left must end before the next call
+                share.lost._signal.fire(Canceled("the call has ended"))
+
+        async def serve(share: _share.Share) -> object:
+            share._running.patience = self._sync._lifetime.ttl / 2
+            follow = methodcaller("follow", share.lost._signal)
+            return await tasks.run(lambda: call(share), share, follow, watched=True)
+
+        def spawn(steps: Callable[[], Steps[None]]) -> Signal:
+            return core.tasks.spawn(steps(), context.copy())
+
+        context = copy_context()
+        await tasks.serve(tasks.watching(self._sync._run_each(serve, spawn, tasks.stop._signal)))
+
+    def partition_of(self, key: Data) -> int:
+        """Returns the partition of a key, which is the same in every client. It sends nothing."""
+        return self._sync.partition_of(key)
+
+    def observe(self) -> Stream[Ownership]:
+        """Yields the owner of every partition, and then each change. See conclave.Partitions.observe."""
+        return Stream(self._core, lambda: steps_of(_partitions.Partitions.observe)(self._sync))

@@ -20,6 +20,7 @@ from .._runtime.steps import Steps, until
 from ..errors import Canceled
 from ._bridge import call_soon, fired
 from ._cancel import Canceler, Recorder
+from ._driver import _LOOP_CHECK
 
 
 async def complete(result: Any) -> Any:
@@ -115,6 +116,21 @@ class Tasks:
         if call.failure is not None:
             raise call.failure
 
+    async def watching(self, loop: Steps[None]) -> None:
+        """Runs the loop, and stops it if the event loop is closed."""
+        ended = Signal()
+
+        async def watch() -> None:
+            while not await until((ended, self.stop._signal), _LOOP_CHECK):
+                if self._loop.is_closed():
+                    self.stop.set()
+
+        self._core.tasks.spawn(watch())
+        try:
+            await loop
+        finally:
+            ended.fire()
+
     def _is_torn_down(self) -> bool:
         """Reports whether all tasks were canceled, as by `asyncio.run`, and then stops the loop.
 
@@ -127,11 +143,16 @@ class Tasks:
         return torn_down
 
     async def run(
-        self, code: Callable[[], object], owner: Fenced, cancel: Callable[[Canceler], object]
+        self,
+        code: Callable[[], object],
+        owner: Fenced,
+        cancel: Callable[[Canceler], object],
+        watched: bool = False,
     ) -> object:
         """Runs code as a task, and waits until it has ended. Returns its result if that has code left.
 
-        `cancel` is called on the event loop, to choose the signals that cancel the task.
+        `cancel` is called on the event loop, to choose the signals that cancel the task. If the loop is
+        `watched`, an idle task costs nothing.
         """
         running, done, tasks = owner._running, Signal(), list[asyncio.Task[object]]()
         signaled = Signal()
@@ -165,6 +186,8 @@ class Tasks:
         self._open.add(done)
         try:
             call_soon(self._loop, start)
+            if watched:
+                await until((done, owner.lost._signal))
             while not (self._loop.is_closed() or await until((done,), min(running.slack / 4, MAX_SLEEP))):
                 pass
             if not done.fired:

@@ -230,7 +230,7 @@ public final class Conclave implements AutoCloseable {
 
     /** Returns a group that divides up to 4096 partitions among its members, which must all name the same number. */
     public Partitions partitions(String name, int of) {
-        return new Partitions(leases, name, of, 1, 0);
+        return new Partitions(leases, name, of, 1, "", 0);
     }
 
     /** Returns a lock that a number of holders can have at a time. */

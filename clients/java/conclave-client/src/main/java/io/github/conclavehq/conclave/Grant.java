@@ -32,7 +32,7 @@ public abstract sealed class Grant permits Tenure, Job, Round, Share {
     }
 
     /** Returns the fencing token. Each later grant of the lock, the election or the job has a higher one. */
-    public final long token() {
+    public long token() {
         return state.key.token();
     }
 
@@ -51,7 +51,7 @@ public abstract sealed class Grant permits Tenure, Job, Round, Share {
      *
      * @throws IllegalStateException for a round, and for a share, which has {@link Share#guard(int)}
      */
-    public final Guard guard() {
+    public Guard guard() {
         return new Guard(
                 state.withParts().stream().map(part -> part.key.toGuard()).toList());
     }

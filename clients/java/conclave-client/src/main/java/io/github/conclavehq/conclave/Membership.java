@@ -1,7 +1,6 @@
 package io.github.conclavehq.conclave;
 
 import io.github.conclavehq.conclave.internal.error.Errors;
-import io.github.conclavehq.conclave.internal.session.GrantKey;
 import io.github.conclavehq.conclave.internal.session.GrantState;
 import io.github.conclavehq.conclave.internal.session.Lease;
 import io.github.conclavehq.conclave.internal.session.Leases;
@@ -10,6 +9,7 @@ import io.github.conclavehq.conclave.internal.util.Threads;
 import io.github.conclavehq.conclave.internal.util.Time;
 import io.github.conclavehq.conclave.internal.wire.Wire;
 import java.util.List;
+import java.util.Objects;
 import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 
@@ -25,21 +25,40 @@ public final class Membership extends Loop {
 
     private final Partitions group;
     private final Lease.Settings settings;
-    private final Task<Share, ?, ?> work;
-    private double quotaWaitMs = QUOTA_WAIT_MS;
-    private boolean ran;
-    private @Nullable Throwable failure;
+    /** One of the two is set. */
+    private final @Nullable Task<Share, ?, ?> work;
 
-    Membership(Leases leases, Partitions group, Lease.Settings settings, Task<Share, ?, ?> work) {
+    private final Dispatcher.@Nullable Calls calls;
+    private double quotaWaitMs = QUOTA_WAIT_MS;
+    volatile boolean ran;
+    volatile @Nullable Throwable failure;
+
+    Membership(
+            Leases leases,
+            Partitions group,
+            Lease.Settings settings,
+            @Nullable Task<Share, ?, ?> work,
+            @Nullable Task<Partition, ?, ?> each) {
         super(leases, "the membership of " + group);
         this.group = group;
         this.settings = settings;
         this.work = work;
+        calls = each == null ? null : new Dispatcher.Calls(this, each);
     }
 
     @Override
     @Nullable
     Throwable run() {
+        try {
+            return rejoin();
+        } finally {
+            if (calls != null) {
+                calls.await();
+            }
+        }
+    }
+
+    private @Nullable Throwable rejoin() {
         for (Backoff backoff = new Backoff(); !stop.aborted(); stop.pause(backoff.next(0))) {
             double began = Time.ms();
             try {
@@ -69,11 +88,12 @@ public final class Membership extends Loop {
     private void takePart() {
         Lease lease = leases.open(settings, stop, rpc.config.timeoutMs());
         try {
-            Wire.JoinGroupRequest join =
-                    new Wire.JoinGroupRequest().name(group.name).of(group.of).weight(group.weight);
-            lease.call(join.leaseId(lease.id).card(lease.card), stop, Time.FOREVER);
-            lease.grants.watch();
-            while (serve(lease, read(lease))) {
+            Member member = new Member(group, lease);
+            member.join(stop);
+            if (calls != null) {
+                new Dispatcher(member, calls).run();
+            }
+            while (work != null && serve(member, read(member))) {
                 stop.check();
             }
         } finally {
@@ -82,39 +102,27 @@ public final class Membership extends Loop {
     }
 
     /** Yields the surplus, while no code runs, and returns what remains. */
-    private Wire.GroupMember read(Lease lease) {
+    private Wire.Group read(Member member) {
         while (true) {
-            Wire.Group found =
-                    lease.call(new Wire.GetGroupRequest().name(group.name).leaseId(lease.id), stop, Time.FOREVER).group;
-            if (found == null || found.members.isEmpty()) {
-                lease.call(new Wire.GetLeaseRequest().leaseId(lease.id), stop, Time.FOREVER); // it may have expired
-                throw Errors.of(Reason.BROKEN, "an administrator has removed this member");
+            Wire.Group found = member.read(0, stop);
+            List<Wire.PartitionRange> surplus = found.members.get(0).surplus;
+            if (surplus.isEmpty()) {
+                return found;
             }
-            Wire.GroupMember member = found.members.get(0);
-            if (member.surplus.isEmpty()) {
-                return member;
-            }
-            lease.call(
-                    new Wire.YieldPartitionsRequest()
-                            .name(group.name)
-                            .leaseId(lease.id)
-                            .partitions(member.surplus),
-                    stop,
-                    Time.FOREVER);
+            member.giveUp(surplus, false, stop);
         }
     }
 
     /** Keeps one share, and reports whether it has changed. It throws its loss. */
-    private boolean serve(Lease lease, Wire.GroupMember member) {
-        GrantState state = lease.grants.add(
-                new GrantKey(Wire.LostKind.PARTITIONS, group.name, member.revision, 0, 0),
-                new Wire.LeaveGroupRequest().name(group.name).leaseId(lease.id));
+    private boolean serve(Member self, Wire.Group found) {
+        Lease lease = self.lease();
+        Wire.GroupMember member = found.members.get(0);
+        GrantState state = self.admit(member, 0);
         Consumer<ConclaveException> signal = state.signal::abort;
         stop.listen(signal);
         try {
             lease.grants.confirm(List.of(state), stop, Time.FOREVER); // the loss stream may have opened too late
-            Share share = new Share(state, member.partitions);
-            share.loop = this;
+            Share share = new Share(state, this, member.partitions, found.generation);
             if (awaitQuota(share, member.quota) && !runCode(share)) {
                 return false;
             }
@@ -147,7 +155,7 @@ public final class Membership extends Loop {
         Observed observed = Observed.start(rpc, ClientObserver.Type.BLOCK, group.name, "partitions");
         Ending<?> ending;
         try {
-            ending = Ending.run(share, observed.around(work));
+            ending = Ending.run(share, observed.around(Objects.requireNonNull(work)));
             ran = true;
         } catch (ConclaveException e) { // the signal has come before its start
             ending = new Ending<>(null, e, false, null);

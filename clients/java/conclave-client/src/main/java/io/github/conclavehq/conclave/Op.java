@@ -65,6 +65,7 @@ public final class Op {
      * transaction is sent, and is released whatever its outcome.
      */
     public static Op release(Tenure tenure) {
+        Args.require(!(tenure instanceof Partition), "only its member gives up a partition");
         Wire.TxnOp op = tenure instanceof Term
                 ? new Wire.TxnOp()
                         .resign(new Wire.ResignRequest().name(tenure.name()).term(tenure.token()))

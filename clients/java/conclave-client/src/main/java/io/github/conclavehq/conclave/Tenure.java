@@ -3,6 +3,7 @@ package io.github.conclavehq.conclave;
 import io.github.conclavehq.conclave.internal.call.Call;
 import io.github.conclavehq.conclave.internal.error.Errors;
 import io.github.conclavehq.conclave.internal.session.GrantKey;
+import io.github.conclavehq.conclave.internal.session.GrantState;
 import io.github.conclavehq.conclave.internal.session.Seats;
 import io.github.conclavehq.conclave.internal.util.Args;
 import io.github.conclavehq.conclave.internal.util.Time;
@@ -14,8 +15,8 @@ import java.util.concurrent.atomic.AtomicReference;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
-/** A hold or a term, which lasts until it is released or lost. */
-public abstract sealed class Tenure extends Grant implements AutoCloseable permits Hold, Term {
+/** A hold or a term, which lasts until it is released or lost, or a partition, which only its member gives up. */
+public abstract sealed class Tenure extends Grant implements AutoCloseable permits Hold, Term, Partition {
     /** What the observer is told about it. */
     final String kind;
 
@@ -44,6 +45,15 @@ public abstract sealed class Tenure extends Grant implements AutoCloseable permi
             }
         });
         Observed.reportLoss(state.lease.rpc, state.lifetime, ClientObserver.Type.BLOCK_LOST, name(), kind, null);
+    }
+
+    /** Is for a grant that the application cannot release. */
+    Tenure(GrantState state, String kind) {
+        super(state);
+        this.kind = kind;
+        timeLimit = null;
+        seat = Seats.NONE;
+        finished.set(true);
     }
 
     /**
@@ -104,7 +114,7 @@ public abstract sealed class Tenure extends Grant implements AutoCloseable permi
      *
      * @throws LostException if it was lost
      */
-    public final void extend() {
+    public void extend() {
         state.checkHeld();
         List<Wire.Grant> grants =
                 state.withParts().stream().map(part -> part.key.toWire()).toList();

@@ -15,7 +15,7 @@ import org.jspecify.annotations.Nullable;
  * Makes a database reject the transactions of a former lock holder or leader. Every committed transaction of an earlier
  * holder precedes the first read of a later one. The database needs the table {@code conclave_fence}.
  *
- * <p>A wrapped connection fences the transactions that a thread begins in a {@link Block} of a hold or term, under an
+ * <p>A wrapped connection fences the transactions that a thread begins in a {@link Block} of a hold, term or partition, under an
  * exclusive {@code Lock}, or under an {@link Tenure#isAttached explicit hold or term}, including autocommit statements.
  * Elsewhere it sends nothing of its own. The driver's objects have no fence: those of {@code unwrap}, and those that a
  * result set or the metadata returns. Options return a changed copy.
@@ -92,10 +92,13 @@ public final class Fence {
             throw misuse("only an exclusive hold or a term can be fenced, and at most 64 at once, unlike " + holders
                     + "; to ignore shared holds, use Fence.create().only(Tenure::isExclusive)" + detachHint(holders));
         }
-        return holders.stream()
-                .flatMap(holder ->
-                        holder.names().stream().map(name -> Stamp.of(holder, name, idle != null ? idle : holder.ttl())))
+        List<Stamp> stamps = holders.stream()
+                .flatMap(holder -> Stamp.allOf(holder, idle != null ? idle : holder.ttl()))
                 .toList();
+        if (stamps.stream().anyMatch(stamp -> stamp.row().token() == 0)) {
+            throw misuse("the group of one of " + holders + " has no generation; finalize the upgrade");
+        }
+        return stamps;
     }
 
     /** Returns the end of a message, for a program that keeps an explicit hold or term for other threads. */

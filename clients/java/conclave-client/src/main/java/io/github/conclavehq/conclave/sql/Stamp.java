@@ -1,6 +1,7 @@
 package io.github.conclavehq.conclave.sql;
 
 import io.github.conclavehq.conclave.ConclaveException;
+import io.github.conclavehq.conclave.Partition;
 import io.github.conclavehq.conclave.Reason;
 import io.github.conclavehq.conclave.Tenure;
 import io.github.conclavehq.conclave.Term;
@@ -15,8 +16,9 @@ import java.util.List;
 import java.util.Map;
 import java.util.function.Predicate;
 import java.util.regex.Pattern;
+import java.util.stream.Stream;
 
-/** A hold or term, with the row of conclave_fence that it expects. */
+/** A hold, term or partition, with the row of conclave_fence that it expects. */
 record Stamp(Tenure holder, String name, long id, Row row, long idleMs) {
     private static final Predicate<String> SANDBOX =
             Pattern.compile("test-[0-9a-f-]{32,36}@\\d+").asMatchPredicate();
@@ -24,11 +26,22 @@ record Stamp(Tenure holder, String name, long id, Row row, long idleMs) {
 
     record Row(String origin, long token) {}
 
-    static Stamp of(Tenure holder, String name, Duration idle) {
-        String key = (holder instanceof Term ? "election" : "mutex") + "\0" + name;
+    /** A partition also has the row of its group, by which a group with another number of partitions fences it. */
+    static Stream<Stamp> allOf(Tenure holder, Duration idle) {
+        if (holder instanceof Partition partition) {
+            return Stream.of(
+                    of(holder, "group", holder.name(), partition.generation(), idle),
+                    of(holder, "partition", holder.name() + "/" + partition.number(), holder.token(), idle));
+        }
+        String kind = holder instanceof Term ? "election" : "mutex";
+        return holder.names().stream().map(name -> of(holder, kind, name, holder.token(), idle));
+    }
+
+    private static Stamp of(Tenure holder, String kind, String name, long token, Duration idle) {
+        String key = kind + "\0" + name;
         try {
             byte[] sum = MessageDigest.getInstance("SHA-256").digest(key.getBytes(StandardCharsets.UTF_8));
-            Row row = new Row(holder.namespace(), holder.token());
+            Row row = new Row(holder.namespace(), token);
             return new Stamp(holder, name, ByteBuffer.wrap(sum).getLong(), row, idle.toMillis());
         } catch (NoSuchAlgorithmException e) {
             throw new IllegalStateException("every JVM has SHA-256", e);

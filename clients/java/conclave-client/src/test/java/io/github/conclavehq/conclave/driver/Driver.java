@@ -226,6 +226,8 @@ public final class Driver {
                                 "instances",
                                 "ids",
                                 all.stream().map(Instance::id).toList()));
+            case "each", "share", "owners", "locate" -> new PartitionRequests(client, op).serve();
+            case "resume" -> earlier(op, "of").subject.complete("");
             case "block" -> block(op);
             case "close" -> client.close();
             case "reset" -> reset();
@@ -276,12 +278,12 @@ public final class Driver {
         return waiting.finished().join();
     }
 
-    private static void until(CompletableFuture<Void> end, Loop loop) throws InterruptedException {
+    static void until(CompletableFuture<Void> end, Loop loop) throws InterruptedException {
         end.thenRun(loop::stop);
         loop.join();
     }
 
-    private static <T> void forward(Operation op, Watch<T> watch, Consumer<T> emit) {
+    static <T> void forward(Operation op, Watch<T> watch, Consumer<T> emit) {
         op.canceled.thenRun(watch::close);
         for (T change : watch) {
             emit.accept(change);

@@ -8,6 +8,7 @@ import io.github.conclavehq.conclave.Block;
 import io.github.conclavehq.conclave.Conclave;
 import io.github.conclavehq.conclave.Mutex;
 import io.github.conclavehq.conclave.NewJob;
+import io.github.conclavehq.conclave.Partitions;
 import io.github.conclavehq.conclave.Tenure;
 import io.github.conclavehq.conclave.sql.Fence;
 import io.github.conclavehq.conclave.sql.FenceOriginException;
@@ -29,6 +30,7 @@ import java.util.HexFormat;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.Callable;
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.CyclicBarrier;
 import java.util.concurrent.Future;
@@ -152,6 +154,16 @@ public final class Worker {
                 : fence.connection(DriverManager.getConnection(url));
     }
 
+    /** Returns a partition, whose call lasts until its signal. */
+    private static Tenure own(Partitions group) {
+        CompletableFuture<Tenure> owned = new CompletableFuture<>();
+        group.startEach(partition -> {
+            owned.complete(partition);
+            partition.sleep(Duration.ofDays(1));
+        });
+        return owned.join();
+    }
+
     private String lock(Map<String, String> request) {
         if (block != null) {
             block.close();
@@ -161,6 +173,7 @@ public final class Worker {
         Mutex mutex = client.mutex(name).ttl(ttl);
         hold = switch (request.get("kind")) {
             case "election" -> client.election(name).ttl(ttl).campaign();
+            case "partition" -> own(client.partitions(name, 1).ttl(ttl));
             case "semaphore" -> client.semaphore(name, 2).acquire();
             case "shared" -> mutex.shared().acquire();
             default -> mutex.acquire();

@@ -9,6 +9,7 @@ import io.github.conclavehq.conclave.internal.util.Time;
 import io.github.conclavehq.conclave.internal.wire.Request;
 import io.github.conclavehq.conclave.internal.wire.Wire;
 import java.util.List;
+import java.util.function.Consumer;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
@@ -74,6 +75,18 @@ public final class GrantState {
             });
             lifetime.listen(reason -> part.end(Errors.RELEASED));
         }
+    }
+
+    /** Returns a grant with its own signal and blocks, which ends with this one at the latest. */
+    public GrantState child() {
+        GrantState child = new GrantState(lease, key, release);
+        Consumer<ConclaveException> follow = reason -> {
+            child.displaced = displaced;
+            child.end(reason);
+        };
+        child.lifetime.listen(reason -> lifetime.remove(follow));
+        lifetime.listen(follow);
+        return child;
     }
 
     public List<GrantState> withParts() {

@@ -153,6 +153,7 @@ public final class Grants {
         return open.values().stream()
                 .filter(each -> each.key.kind() == lost.kind()
                         && each.key.name().equals(lost.name())
+                        && each.key.slot() == lost.slot()
                         && each.key.token() <= lost.token())
                 .findFirst()
                 .orElse(null);

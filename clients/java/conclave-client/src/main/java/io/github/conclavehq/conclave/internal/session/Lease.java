@@ -288,7 +288,12 @@ public final class Lease {
 
     /** Releases a hold or a term of a closed session while other blocks delay the revocation. */
     private void releaseEarly(GrantState grant) {
-        if (grant.key.isClaim() || grant.isPart || running.isEmpty() || grant.lifetime.reason() == Errors.RELEASED) {
+        boolean ofMember = grant.key.kind() == Wire.LostKind.PARTITIONS; // the other blocks are its own
+        if (grant.key.isClaim()
+                || ofMember
+                || grant.isPart
+                || running.isEmpty()
+                || grant.lifetime.reason() == Errors.RELEASED) {
             return;
         }
         rpc.threads.run(() -> {

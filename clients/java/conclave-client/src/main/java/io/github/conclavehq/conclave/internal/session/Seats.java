@@ -19,6 +19,9 @@ import org.jspecify.annotations.Nullable;
  * need a name for themselves: an instance, a party of a barrier, and any request in a session of the application.
  */
 public final class Seats {
+    /** The seat of a grant that needs none. */
+    public static final Seat NONE = new Seats().new Seat(List.of(), true);
+
     private final Set<Seat> open = new HashSet<>();
     private final Map<String, List<Seat>> taken = new HashMap<>();
     private double idleSince = Time.ms();

@@ -2216,10 +2216,13 @@ public final class Wire {
     public GetGroupRequest name(String v) { name = v; return this; }
     public long leaseId = 0;
     public GetGroupRequest leaseId(long v) { leaseId = v; return this; }
+    public long afterRevision = 0;
+    public GetGroupRequest afterRevision(long v) { afterRevision = v; return this; }
     void writeFields(JsonGenerator g) throws IOException {
       if (!namespace.isEmpty()) { g.writeFieldName("namespace"); g.writeString(namespace); }
       if (!name.isEmpty()) { g.writeFieldName("name"); g.writeString(name); }
       if (leaseId != 0) { g.writeFieldName("leaseId"); Json.writeLong(g, leaseId); }
+      if (afterRevision != 0) { g.writeFieldName("afterRevision"); Json.writeLong(g, afterRevision); }
     }
     public static GetGroupRequest read(JsonParser p) throws IOException {
       var m = new GetGroupRequest();
@@ -2228,6 +2231,7 @@ public final class Wire {
           case "namespace" -> m.namespace = Json.readString(p);
           case "name" -> m.name = Json.readString(p);
           case "leaseId" -> m.leaseId = Json.readLong(p);
+          case "afterRevision" -> m.afterRevision = Json.readLong(p);
           default -> p.skipChildren();
         }
       }
@@ -2673,11 +2677,17 @@ public final class Wire {
     public Group size(long v) { size = v; return this; }
     public List<GroupMember> members = List.of();
     public Group members(List<GroupMember> v) { members = v; return this; }
+    public long generation = 0;
+    public Group generation(long v) { generation = v; return this; }
+    public long unowned = 0;
+    public Group unowned(long v) { unowned = v; return this; }
     void writeFields(JsonGenerator g) throws IOException {
       if (!name.isEmpty()) { g.writeFieldName("name"); g.writeString(name); }
       if (of != 0) { g.writeFieldName("of"); g.writeNumber(of); }
       if (size != 0) { g.writeFieldName("size"); Json.writeLong(g, size); }
       if (!members.isEmpty()) { g.writeFieldName("members"); g.writeStartArray(); for (var v : members) v.write(g); g.writeEndArray(); }
+      if (generation != 0) { g.writeFieldName("generation"); Json.writeLong(g, generation); }
+      if (unowned != 0) { g.writeFieldName("unowned"); Json.writeLong(g, unowned); }
     }
     public static Group read(JsonParser p) throws IOException {
       var m = new Group();
@@ -2687,6 +2697,8 @@ public final class Wire {
           case "of" -> m.of = (int) Json.readLong(p);
           case "size" -> m.size = Json.readLong(p);
           case "members" -> { m.members = new ArrayList<>(); for (Json.beginArray(p); Json.nextItem(p); ) m.members.add(GroupMember.read(p)); }
+          case "generation" -> m.generation = Json.readLong(p);
+          case "unowned" -> m.unowned = Json.readLong(p);
           default -> p.skipChildren();
         }
       }
@@ -2710,6 +2722,8 @@ public final class Wire {
     public GroupMember card(Card v) { card = v; return this; }
     public Instant asked = null;
     public GroupMember asked(Instant v) { asked = v; return this; }
+    public Value value = null;
+    public GroupMember value(Value v) { value = v; return this; }
     void writeFields(JsonGenerator g) throws IOException {
       if (leaseId != 0) { g.writeFieldName("leaseId"); Json.writeLong(g, leaseId); }
       if (weight != 0) { g.writeFieldName("weight"); g.writeNumber(weight); }
@@ -2719,6 +2733,7 @@ public final class Wire {
       if (revision != 0) { g.writeFieldName("revision"); Json.writeLong(g, revision); }
       if (card != null) { g.writeFieldName("card"); card.write(g); }
       if (asked != null) { g.writeFieldName("asked"); Json.writeInstant(g, asked); }
+      if (value != null) { g.writeFieldName("value"); value.write(g); }
     }
     public static GroupMember read(JsonParser p) throws IOException {
       var m = new GroupMember();
@@ -2732,6 +2747,7 @@ public final class Wire {
           case "revision" -> m.revision = Json.readLong(p);
           case "card" -> m.card = Card.read(p);
           case "asked" -> m.asked = Json.readInstant(p);
+          case "value" -> m.value = Value.read(p);
           default -> p.skipChildren();
         }
       }
@@ -3214,6 +3230,8 @@ public final class Wire {
     public JoinGroupRequest leaseId(long v) { leaseId = v; return this; }
     public Card card = null;
     public JoinGroupRequest card(Card v) { card = v; return this; }
+    public Value value = null;
+    public JoinGroupRequest value(Value v) { value = v; return this; }
     void writeFields(JsonGenerator g) throws IOException {
       if (!namespace.isEmpty()) { g.writeFieldName("namespace"); g.writeString(namespace); }
       if (requestId != null) { g.writeFieldName("requestId"); requestId.write(g); }
@@ -3222,6 +3240,7 @@ public final class Wire {
       if (weight != 0) { g.writeFieldName("weight"); g.writeNumber(weight); }
       if (leaseId != 0) { g.writeFieldName("leaseId"); Json.writeLong(g, leaseId); }
       if (card != null) { g.writeFieldName("card"); card.write(g); }
+      if (value != null) { g.writeFieldName("value"); value.write(g); }
     }
     public static JoinGroupRequest read(JsonParser p) throws IOException {
       var m = new JoinGroupRequest();
@@ -3234,6 +3253,7 @@ public final class Wire {
           case "weight" -> m.weight = (int) Json.readLong(p);
           case "leaseId" -> m.leaseId = Json.readLong(p);
           case "card" -> m.card = Card.read(p);
+          case "value" -> m.value = Value.read(p);
           default -> p.skipChildren();
         }
       }
@@ -4363,6 +4383,49 @@ public final class Wire {
       return m;
     }
   }
+  public static final class ObserveGroupRequest extends Request<ObserveGroupResponse> {
+    private static final Method METHOD = new Method("PartitionService/ObserveGroup", true, false, false);
+    public Method method() { return METHOD; }
+    ObserveGroupResponse response(JsonParser p) throws IOException { return ObserveGroupResponse.read(p); }
+    public String name = "";
+    public ObserveGroupRequest name(String v) { name = v; return this; }
+    public int of = 0;
+    public ObserveGroupRequest of(int v) { of = v; return this; }
+    void writeFields(JsonGenerator g) throws IOException {
+      if (!namespace.isEmpty()) { g.writeFieldName("namespace"); g.writeString(namespace); }
+      if (!name.isEmpty()) { g.writeFieldName("name"); g.writeString(name); }
+      if (of != 0) { g.writeFieldName("of"); g.writeNumber(of); }
+    }
+    public static ObserveGroupRequest read(JsonParser p) throws IOException {
+      var m = new ObserveGroupRequest();
+      for (Json.beginObject(p); Json.nextField(p); ) {
+        switch (p.currentName()) {
+          case "namespace" -> m.namespace = Json.readString(p);
+          case "name" -> m.name = Json.readString(p);
+          case "of" -> m.of = (int) Json.readLong(p);
+          default -> p.skipChildren();
+        }
+      }
+      return m;
+    }
+  }
+  public static final class ObserveGroupResponse extends Message {
+    public List<PartitionOwner> owners = List.of();
+    public ObserveGroupResponse owners(List<PartitionOwner> v) { owners = v; return this; }
+    void writeFields(JsonGenerator g) throws IOException {
+      if (!owners.isEmpty()) { g.writeFieldName("owners"); g.writeStartArray(); for (var v : owners) v.write(g); g.writeEndArray(); }
+    }
+    public static ObserveGroupResponse read(JsonParser p) throws IOException {
+      var m = new ObserveGroupResponse();
+      for (Json.beginObject(p); Json.nextField(p); ) {
+        switch (p.currentName()) {
+          case "owners" -> { m.owners = new ArrayList<>(); for (Json.beginArray(p); Json.nextItem(p); ) m.owners.add(PartitionOwner.read(p)); }
+          default -> p.skipChildren();
+        }
+      }
+      return m;
+    }
+  }
   public enum OnLoss {
     UNSPECIFIED, BREAK, SHRINK;
     void write(JsonGenerator g) throws IOException { g.writeString("ON_LOSS_" + name()); }
@@ -4394,6 +4457,35 @@ public final class Wire {
           case "name" -> m.name = Json.readString(p);
           case "partition" -> m.partition = (int) Json.readLong(p);
           case "token" -> m.token = Json.readLong(p);
+          default -> p.skipChildren();
+        }
+      }
+      return m;
+    }
+  }
+  public static final class PartitionOwner extends Message {
+    public List<PartitionRange> partitions = List.of();
+    public PartitionOwner partitions(List<PartitionRange> v) { partitions = v; return this; }
+    public long leaseId = 0;
+    public PartitionOwner leaseId(long v) { leaseId = v; return this; }
+    public Value value = null;
+    public PartitionOwner value(Value v) { value = v; return this; }
+    public Card card = null;
+    public PartitionOwner card(Card v) { card = v; return this; }
+    void writeFields(JsonGenerator g) throws IOException {
+      if (!partitions.isEmpty()) { g.writeFieldName("partitions"); g.writeStartArray(); for (var v : partitions) v.write(g); g.writeEndArray(); }
+      if (leaseId != 0) { g.writeFieldName("leaseId"); Json.writeLong(g, leaseId); }
+      if (value != null) { g.writeFieldName("value"); value.write(g); }
+      if (card != null) { g.writeFieldName("card"); card.write(g); }
+    }
+    public static PartitionOwner read(JsonParser p) throws IOException {
+      var m = new PartitionOwner();
+      for (Json.beginObject(p); Json.nextField(p); ) {
+        switch (p.currentName()) {
+          case "partitions" -> { m.partitions = new ArrayList<>(); for (Json.beginArray(p); Json.nextItem(p); ) m.partitions.add(PartitionRange.read(p)); }
+          case "leaseId" -> m.leaseId = Json.readLong(p);
+          case "value" -> m.value = Value.read(p);
+          case "card" -> m.card = Card.read(p);
           default -> p.skipChildren();
         }
       }
@@ -6565,12 +6657,15 @@ public final class Wire {
     public YieldPartitionsRequest leaseId(long v) { leaseId = v; return this; }
     public List<PartitionRange> partitions = List.of();
     public YieldPartitionsRequest partitions(List<PartitionRange> v) { partitions = v; return this; }
+    public boolean leaving = false;
+    public YieldPartitionsRequest leaving(boolean v) { leaving = v; return this; }
     void writeFields(JsonGenerator g) throws IOException {
       if (!namespace.isEmpty()) { g.writeFieldName("namespace"); g.writeString(namespace); }
       if (requestId != null) { g.writeFieldName("requestId"); requestId.write(g); }
       if (!name.isEmpty()) { g.writeFieldName("name"); g.writeString(name); }
       if (leaseId != 0) { g.writeFieldName("leaseId"); Json.writeLong(g, leaseId); }
       if (!partitions.isEmpty()) { g.writeFieldName("partitions"); g.writeStartArray(); for (var v : partitions) v.write(g); g.writeEndArray(); }
+      if (leaving != false) { g.writeFieldName("leaving"); g.writeBoolean(leaving); }
     }
     public static YieldPartitionsRequest read(JsonParser p) throws IOException {
       var m = new YieldPartitionsRequest();
@@ -6581,6 +6676,7 @@ public final class Wire {
           case "name" -> m.name = Json.readString(p);
           case "leaseId" -> m.leaseId = Json.readLong(p);
           case "partitions" -> { m.partitions = new ArrayList<>(); for (Json.beginArray(p); Json.nextItem(p); ) m.partitions.add(PartitionRange.read(p)); }
+          case "leaving" -> m.leaving = p.getBooleanValue();
           default -> p.skipChildren();
         }
       }
