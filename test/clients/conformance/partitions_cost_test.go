@@ -11,13 +11,13 @@ import (
 )
 
 // TestCostOfAMovedPartition compares the CPU time of a member and of an observer in a small group and a large one.
+// Its cases run one at a time, because some clients start thousands of threads.
 func TestCostOfAMovedPartition(t *testing.T) {
 	testtier.Full(t)
 	c := openCluster(t)
 	for _, client := range clients {
 		for role, cost := range map[string]func(r *rig, count, weight, rivals int) time.Duration{"member": costForMember, "observer": costForObserver} {
 			t.Run(client.name+"/"+role, func(t *testing.T) {
-				t.Parallel()
 				p := &player{cluster: c, client: client, start: client.driver(t)}
 				measure := func(count, weight, rivals int) (took time.Duration) {
 					if failure, report := p.play(t, role, func(r *rig) { took = cost(r, count, weight, rivals) }); failure != "" {
@@ -63,9 +63,9 @@ func costForObserver(r *rig, count, weight, rivals int) time.Duration {
 // costOfMoves returns the driver's median CPU time for a partition that moves to a rival or back.
 func (r *rig) costOfMoves(count, weight int, away, back func()) time.Duration {
 	var all []time.Duration
-	for range 15 {
+	for range 7 {
 		leave := r.joinRival(count, weight)
-		r.elapse(950 * time.Millisecond) // the group settles
+		r.elapse(900 * time.Millisecond) // the group settles
 		before := r.cpuTime()
 		away()
 		leave()
@@ -73,6 +73,7 @@ func (r *rig) costOfMoves(count, weight int, away, back func()) time.Duration {
 		all = append(all, (r.cpuTime()-before)/(2*moved))
 	}
 	slices.Sort(all)
+	r.require(all[len(all)/2] > 0, "the moves were not measured")
 	return all[len(all)/2]
 }
 

@@ -207,7 +207,7 @@ func (r *rig) joinRival(count, weight int) (leave func()) {
 	left := make(chan struct{})
 	go func() {
 		defer close(left)
-		_ = r.root.Partitions(resource, count, conclave.Weight(weight), conclave.MemberValue("rival")).DoEach(ctx, func(ctx context.Context, _ conclave.Partition) error {
+		_ = r.root.Partitions(resource, count, conclave.Weight(weight), conclave.MemberValue("rival"), conclave.WithTTL(longTTL)).DoEach(ctx, func(ctx context.Context, _ conclave.Partition) error {
 			<-ctx.Done()
 			return nil
 		}) // a case notices that it has no partitions

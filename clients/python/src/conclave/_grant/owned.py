@@ -30,6 +30,9 @@ from .running import Running, open_blocks
 class Loss:
     """An event that is set when the owner must stop: after a loss, a release, or a request to stop."""
 
+    _poll = MAX_SLEEP
+    """How often a wait reads the clock."""
+
     def __init__(self, source: Expiring) -> None:
         self._source = source
         self._signal = Signal()
@@ -47,7 +50,7 @@ class Loss:
         """Waits until the event is set. Returns False after the timeout."""
         deadline = now() + to_timeout(timeout)
         while not self.is_set() and (left := deadline - now()) > 0:
-            self._signal.wait(min(left, MAX_SLEEP))
+            self._signal.wait(min(left, self._poll))
         return self.is_set()
 
     @property

@@ -1,5 +1,6 @@
 """The form that calls a function for each partition. See docs/contributing/client-protocol.md."""
 
+import math
 from collections import deque
 from collections.abc import Callable
 from contextlib import suppress
@@ -191,6 +192,7 @@ class Dispatcher:
             [{"first": partition, "last": partition, "token": token}],
             member.generation,
         )
+        share.lost._poll = math.inf  # the keeper reads the clock; thousands of threads would starve it
         ended = share._grant.ended
         ended.subscribe(held.ended.subscribe(lambda: ended.fire(held.ended.error)))
         ended.subscribe(stop.subscribe(lambda: share.lost._signal.fire(stop.error)))
