@@ -3,6 +3,7 @@ package etcd
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc/encoding"
@@ -69,6 +70,9 @@ func (c codec) Marshal(message any) (mem.BufferSlice, error) {
 }
 
 func (c codec) marshal(message any) (mem.BufferSlice, error) {
+	if events, ok := message.(*pb.WatchResponse); ok && slices.ContainsFunc(events.GetEvents(), hasLargeValue) {
+		return marshalSharing(events)
+	}
 	response, ok := message.(*encodedRange)
 	if !ok {
 		return c.CodecV2.Marshal(message)
