@@ -95,7 +95,7 @@ func TestBudgetIsReturned(t *testing.T) {
 			s := serveWithin(t, node.node, shares)
 			stall := func() net.Conn {
 				conn := s.stalled(sent)
-				testkit.Until(t, patience, "room to be held", func() bool {
+				testkit.Until(t, patience, "memory to be held", func() bool {
 					_, _, messages := shares.Used()
 					return messages > 1<<20
 				})
@@ -119,7 +119,7 @@ func TestBudgetIsReturned(t *testing.T) {
 	}
 }
 
-// Waits and watches return their room when they are canceled, fail or are granted.
+// Waits and watches return their memory when they are canceled, fail or are granted.
 func TestBudgetOfWaitsIsReturned(t *testing.T) {
 	shares := smallBudget()
 	s, ctx := serveWithin(t, newSite(t).node, shares), within(t)
@@ -150,7 +150,7 @@ func TestBudgetOfWaitsIsReturned(t *testing.T) {
 	wantIdle(t, shares)
 }
 
-// A connection for which there is no room serves logins, renewals and releases, and sends everything else to another node.
+// A connection for which there is no memory serves logins, renewals and releases, and sends everything else to another node.
 func TestProvisionalConnections(t *testing.T) {
 	first := newSite(t)
 	lease, shares := first.newLease(), budget.New(40<<20, 1)

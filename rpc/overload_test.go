@@ -207,7 +207,7 @@ func TestFullNodeServesHolders(t *testing.T) {
 	wantIdle(t, shares)
 }
 
-// A call that must wait needs room for that, and keeps its position if there is none. One that need not wait succeeds.
+// A call that must wait needs memory for that, and keeps its position if there is none. One that need not wait succeeds.
 func TestWaitsAreBounded(t *testing.T) {
 	shares := smallBudget()
 	s := serveWithin(t, newSite(t).node, shares)

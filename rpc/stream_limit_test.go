@@ -74,7 +74,7 @@ func TestPresenceStreamsAreLimited(t *testing.T) {
 	testkit.Eventually(t, patience, func(context.Context) error { return s.attach(ctx, third, 0, 2) })
 }
 
-// All kinds of watches share the room for what stays open, which calls do not need.
+// All kinds of watches share the memory for what stays open, which calls do not need.
 func TestWatchesAreLimited(t *testing.T) {
 	shares := smallBudget()
 	s, ctx := serveWithin(t, newSite(t).node, shares), within(t)

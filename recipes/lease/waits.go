@@ -35,7 +35,7 @@ func ListWaits(r core.Reader, q *queryv1.ListWaits) (*queryv1.ListWaitsResult, *
 	return result, nil
 }
 
-// CancelRequest cancels a request for good, whether it has not arrived, waits or was granted (promise R12).
+// CancelRequest cancels a request permanently, whether it has not arrived, waits or was granted (promise R12).
 func CancelRequest(tx core.Tx, cmd *logv1.CancelRequest) (*logv1.CancelRequestResult, *logv1.Refusal) {
 	return &logv1.CancelRequestResult{}, core.CancelRequest(tx, cmd.GetClient(), cmd.GetSequence())
 }

@@ -117,14 +117,14 @@ func countRequest(r *http.Request) error {
 	return nil
 }
 
-// chargeJSON holds room for a response that the gateway has received, until it is written.
+// chargeJSON holds memory for a response that the gateway has received, until it is written.
 func chargeJSON(ctx context.Context, _ http.ResponseWriter, response proto.Message) error {
 	keys, _ := response.(*pb.RangeResponse)
 	budget.AccountOf(ctx).Settle(budget.Response(proto.Size(response), len(keys.GetKvs())))
 	return nil
 }
 
-// flushed releases the room of a stream's response once that is written.
+// flushed releases the memory of a stream's response once that is written.
 type flushed struct {
 	http.ResponseWriter
 	account *budget.Account

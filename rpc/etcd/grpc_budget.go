@@ -53,7 +53,7 @@ func (s *Server) openAccount(ctx context.Context) (context.Context, *budget.Acco
 	return budget.WithAccount(ctx, account), account
 }
 
-// uploading registers a service whose writes wait for room before their request is read.
+// uploading registers a service whose writes wait for memory before their request is read.
 type uploading struct {
 	*grpc.Server
 	server *Server
@@ -99,7 +99,7 @@ func (s *Server) receiveWithin(ctx context.Context, receive func(any) error, req
 // encodedMessage is a response that codec passes on as it is.
 type encodedMessage mem.BufferSlice
 
-// encode encodes a response. grpc-go only queues it, so a large one has room of its own until it is written.
+// encode encodes a response. grpc-go only queues it, so a large one has memory of its own until it is written.
 func (s *Server) encode(ctx context.Context, response any) (encodedMessage, error) {
 	whole, err := s.codec.Marshal(response)
 	if err != nil {
@@ -146,7 +146,7 @@ func (q *queued) Put(*[]byte) {
 	}
 }
 
-// chargedStream is a stream whose responses have room until they are written.
+// chargedStream is a stream whose responses have memory until they are written.
 type chargedStream struct {
 	identifiedStream
 	server *Server

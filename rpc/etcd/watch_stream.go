@@ -40,7 +40,7 @@ type watchStream struct {
 	// open begins to watch keys for the caller of the stream.
 	open func(feed.WatchRequest) (*feed.Watcher, error)
 	send func(*pb.WatchResponse) error
-	// account holds room for the changes that are being sent. share names the caller in the budget.
+	// account holds memory for the changes that are being sent. share names the caller in the budget.
 	account *budget.Account
 	share   string
 	ready   readySources

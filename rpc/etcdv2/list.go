@@ -37,7 +37,7 @@ func (s *space) list(ctx context.Context, dir string, recursive bool) (*node, in
 		return nil, 0, fail(codeRaftInternal, fmt.Sprintf(
 			"conclave: the listing exceeds %d MiB, the most that this node's memory limit allows: list its directories one by one, or raise --memory-limit", s.rangeBytes>>20), 0)
 	}
-	ctx = budget.WithAccount(ctx, nil) // the account holds room for the keys
+	ctx = budget.WithAccount(ctx, nil) // the account holds memory for the keys
 	for _, kv := range answer.GetRange().GetKvs() {
 		if err := t.add(ctx, kv); err != nil {
 			return nil, 0, err

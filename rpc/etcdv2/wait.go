@@ -53,7 +53,7 @@ func (s *Server) wait(w http.ResponseWriter, r *http.Request, req *request) {
 	}
 	t := &teller{space: in, path: req.path, recursive: req.recursive}
 	for changes := known; ; {
-		events, err := t.tell(budget.WithAccount(ctx, nil), changes) // the account holds room for the changes
+		events, err := t.tell(budget.WithAccount(ctx, nil), changes) // the account holds memory for the changes
 		if err != nil {
 			panic(http.ErrAbortHandler)
 		}

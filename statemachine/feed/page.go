@@ -123,13 +123,13 @@ func (w *Watcher) changes() (Changes, error) {
 // Charge is Subscription.Charge for the changes from the feed and from the disk.
 func (w *Watcher) Charge(ctx context.Context) { w.sub.Charge(ctx) }
 
-// partsFactor is how many parts of a large revision a watcher holds room for.
+// partsFactor is how many parts of a large revision a watcher holds memory for.
 const partsFactor = 4
 
 // load is changes within the watcher's account.
 func (w *Watcher) load() (part Changes, err error) {
 	account, ctx := w.sub.account, w.sub.life
-	if account == nil || w.rest > 0 { // a revision keeps the room of its first part
+	if account == nil || w.rest > 0 { // a revision keeps the memory of its first part
 		return w.changes()
 	}
 	if err := account.Rest(ctx); err != nil {

@@ -129,7 +129,7 @@ func TestStalledWatchersAreSwept(t *testing.T) {
 	}
 }
 
-// A subscriber takes events only when its account has room for them, and none that arrive while it waits.
+// A subscriber takes events only when its account has memory for them, and none that arrive while it waits.
 func TestChargedSubscription(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f, s, shares := New(0), &shelf{head: 1}, budget.New(1<<20, 1)
@@ -147,7 +147,7 @@ func TestChargedSubscription(t *testing.T) {
 			}
 		}()
 		if synctest.Wait(); len(batches) > 0 {
-			t.Fatal("the events had no room")
+			t.Fatal("the events had no memory")
 		}
 		s.commit(f)
 		others.Release()

@@ -46,7 +46,7 @@ type Subscription struct {
 	// instead.
 	wake  chan struct{}
 	ready func()
-	// account, if set, holds room for the events that were returned last. Waiting for it ends with life.
+	// account, if set, holds memory for the events that were returned last. Waiting for it ends with life.
 	account *budget.Account
 	life    context.Context
 	// admit, if set, is asked before events are returned.
@@ -105,8 +105,8 @@ func (s *Subscription) Next(ctx context.Context) (Batch, error) {
 // they are dropped. It must be called before Next and Poll.
 func (s *Subscription) Admit(check func() error) { s.admit = check }
 
-// Charge makes Next and Poll hold room in the account of ctx for the events that they return, until the next call.
-// They wait for the room until ctx is done. It must be called before them.
+// Charge makes Next and Poll hold memory in the account of ctx for the events that they return, until the next call.
+// They wait for the memory until ctx is done. It must be called before them.
 func (s *Subscription) Charge(ctx context.Context) { s.account, s.life = budget.AccountOf(ctx), ctx }
 
 // Poll is Next without waiting for events: ok is false if no event is pending. Even then, the

@@ -21,10 +21,10 @@ type Account struct {
 	namespace func() string
 	// size is that of the request.
 	size int
-	// response is room for the current response. upload or borrowed is room for the request that is arriving.
+	// response is memory for the current response. upload or borrowed is memory for the request that is arriving.
 	response, upload Hold
 	borrowed         Claim
-	// A stream waits for room without a bound. The responses of an exempt account never wait.
+	// A stream waits for memory without a bound. The responses of an exempt account never wait.
 	standing, stream, exempt, closed bool
 }
 
@@ -145,7 +145,7 @@ func (a *Account) Carry(size int, namespace string) {
 	})
 }
 
-// Stand counts an admitted call as a wait from now on, so that it leaves room for other calls.
+// Stand counts an admitted call as a wait from now on, so that it leaves memory for other calls.
 func (a *Account) Stand() error {
 	return a.change(func() error {
 		a.setLocked(Hold{})
@@ -186,7 +186,7 @@ func (a *Account) HolderStream() error {
 	})
 }
 
-// Persist makes the account wait for room as that of a stream does, without counting one.
+// Persist makes the account wait for memory as that of a stream does, without counting one.
 func (a *Account) Persist() {
 	_ = a.change(func() error {
 		a.stream = true

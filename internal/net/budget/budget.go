@@ -18,7 +18,7 @@ type Budget struct {
 type level int64
 
 const (
-	// borrowed is for what another part has no room for.
+	// borrowed is for what another part has no memory left for.
 	borrowed level = 7
 	// kept is for the connections that sessions depend on. The rest of the reserve is left for their streams.
 	kept level = 9
@@ -37,7 +37,7 @@ func (b *Budget) within(bytes int, most level) (Claim, bool) {
 	return Claim{}, false
 }
 
-// ReserveHolder claims bytes for a renewal or a release. Only other such calls can take its room.
+// ReserveHolder claims bytes for a renewal or a release. Only other such calls can take its memory.
 func (b *Budget) ReserveHolder(bytes int) (Claim, bool) {
 	if bytes > 2*RequestBytes {
 		return b.within(bytes, largeHolder)

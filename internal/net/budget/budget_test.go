@@ -93,7 +93,7 @@ func TestRenewalsPass(t *testing.T) {
 	})
 }
 
-// Streams get room in order of arrival, any size fits by itself, and a call gives up.
+// Streams get memory in order of arrival, any size fits by itself, and a call gives up.
 func TestWaitingIsFair(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := New(size, 1)
@@ -144,7 +144,7 @@ func TestTransfer(t *testing.T) {
 			}
 		}
 		if read(5); cuts.Load() != 0 {
-			t.Error("nobody needed the room")
+			t.Error("nobody needed the memory")
 		}
 		waited := make(chan error)
 		go func() { waited <- n.Account(nil, 0).Wait(t.Context(), mib) }()
@@ -152,7 +152,7 @@ func TestTransfer(t *testing.T) {
 		stalled.Close()
 		steady.Close()
 		if hold.Release(); cuts.Load() == 0 || <-waited != nil {
-			t.Error("the stalled client has kept its room")
+			t.Error("the stalled client has kept its memory")
 		}
 	})
 }

@@ -27,8 +27,8 @@ type conns struct {
 	provisional list.List  // of *Conn, the oldest first
 }
 
-// Conn is the share of a connection. One for which there is no room is provisional: it serves only renewals and
-// releases, so that a client keeps its session at a full node. It is admitted when there is room, or closed
+// Conn is the share of a connection. One for which there is no memory is provisional: it serves only renewals and
+// releases, so that a client keeps its session at a full node. It is admitted when there is memory, or closed
 // when newer ones need its slot.
 type Conn struct {
 	node     *Node
@@ -48,7 +48,7 @@ type Conn struct {
 	renewed   bool
 }
 
-// Accept counts a connection until Close. cut must close it. Accept may pause to make room.
+// Accept counts a connection until Close. cut must close it. Accept may pause to free memory.
 func (n *Node) Accept(extra int, cut func()) *Conn {
 	c := &Conn{node: n, cut: cut, extra: extra}
 	c.closed, c.close = context.WithCancel(context.Background())
@@ -83,7 +83,7 @@ func (n *Node) Connections() (open int64, share float64) {
 // Admitted reports whether the connection is admitted, or can be now.
 func (c *Conn) Admitted() bool {
 	return c == nil || c.admitted.Load() || c.admit(func(cost int) (Claim, bool) {
-		// New clients leave room for the waits and watches of the others. No namespace has the empty name.
+		// New clients leave memory for the waits and watches of the others. No namespace has the empty name.
 		return c.node.Open.reserveLeaving(c.node.Open.Size()/8, cost, func() string { return "" })
 	})
 }

@@ -33,5 +33,5 @@ const (
 // and in its envelope.
 func Response(bytes, entries int) int { return 3*bytes + entries*entryBytes }
 
-// Free reports whether a response of that cost needs no room of its own.
+// Free reports whether a response of that cost needs no memory of its own.
 func Free(cost int) bool { return cost <= freeResponse }

@@ -6,7 +6,7 @@
 //	request    ─▶ Account   Upload, then Admit; Stand if it goes on as a wait or a stream
 //	response   ─▶ Account   Load or Expect, before it is built; Close once it is written
 //
-// What stays open, and calls, are rejected when there is no room. Large messages wait for it in order
+// What stays open, and calls, are rejected when there is no memory. Large messages wait for it in order
 // of arrival. A Transfer disconnects a client that holds up the others.
 //
 // A nil Node, Conn, Account or Transfer has no limit.

@@ -8,7 +8,7 @@ import (
 // maxDiscount is how often the bound of a message may be halved.
 const maxDiscount = 12
 
-// Estimate decides how much room to hold for a kind of message that can neither be measured in advance nor be
+// Estimate decides how much memory to hold for a kind of message that can neither be measured in advance nor be
 // repeated, such as the result of a write. That is its bound at first. Each smaller message that others have
 // waited behind halves it, but not below the largest recent message. Both effects fade within seconds.
 //
@@ -19,7 +19,7 @@ type Estimate struct {
 	faded atomic.Int64
 }
 
-// Cost returns the room to hold for a message that costs at most bound.
+// Cost returns the memory to hold for a message that costs at most bound.
 func (e *Estimate) Cost(bound int) int {
 	now, faded := time.Now().Unix(), e.faded.Load()
 	if now != faded && e.faded.CompareAndSwap(faded, now) {
@@ -30,7 +30,7 @@ func (e *Estimate) Cost(bound int) int {
 	return min(bound, max(bound>>e.discount.Load(), int(e.largest.Load())))
 }
 
-// Observe records the actual cost of a message, before its room is released. delayed is set if the caller
+// Observe records the actual cost of a message, before its memory is released. delayed is set if the caller
 // has messages that did not fit beside it.
 func (n *Node) Observe(e *Estimate, bound, cost int, delayed bool) {
 	switch discount := e.discount.Load(); {

@@ -6,10 +6,10 @@ import (
 	"time"
 )
 
-// patience is how long a call waits for room. It is enough for a stalled client to be disconnected.
+// patience is how long a call waits for memory. It is enough for a stalled client to be disconnected.
 const patience = 2*stallTime + stallTime/2
 
-// An account holds room for one response at a time, and releases it before it waits. So no two accounts wait
+// An account holds memory for one response at a time, and releases it before it waits. So no two accounts wait
 // for each other.
 
 func (a *Account) setLocked(hold Hold) {
@@ -17,7 +17,7 @@ func (a *Account) setLocked(hold Hold) {
 	a.response = hold
 }
 
-// Holds reports whether the account holds room for a response.
+// Holds reports whether the account holds memory for a response.
 func (a *Account) Holds() (holds bool) {
 	_ = a.change(func() error {
 		holds = a.response.pool != nil
@@ -26,7 +26,7 @@ func (a *Account) Holds() (holds bool) {
 	return holds
 }
 
-// Settle holds room for a response that exists already, even if it exceeds the budget. 0 releases the room.
+// Settle holds memory for a response that exists already, even if it exceeds the budget. 0 releases the memory.
 func (a *Account) Settle(cost int) {
 	_ = a.change(func() error {
 		a.settleLocked(cost)
@@ -60,7 +60,7 @@ func (a *Account) Exempt() {
 	})
 }
 
-// Try holds room for a response instead of the previous one, unless it would have to wait.
+// Try holds memory for a response instead of the previous one, unless it would have to wait.
 func (a *Account) Try(cost int) bool {
 	return a.change(func() error {
 		if a.exempt || cost <= a.response.bytes {
@@ -76,7 +76,7 @@ func (a *Account) Try(cost int) bool {
 	}) == nil
 }
 
-// Wait holds room for a response instead of the previous one. A call fails with ErrOverloaded if that takes long.
+// Wait holds memory for a response instead of the previous one. A call fails with ErrOverloaded if that takes long.
 func (a *Account) Wait(ctx context.Context, cost int) error {
 	if a.Try(cost) {
 		return nil
@@ -93,7 +93,7 @@ func (a *Account) Expect(ctx context.Context, e *Estimate, bound int) error {
 	return a.await(ctx, a.node.poolOf(cost), func() int { return e.Cost(bound) }, &a.response)
 }
 
-// await waits for room in a pool, and stores it in a field of the account.
+// await waits for memory in a pool, and stores it in a field of the account.
 func (a *Account) await(ctx context.Context, from *pool, cost func() int, into *Hold) error {
 	stream := a.Streams()
 	if !stream {
@@ -116,7 +116,7 @@ func (a *Account) await(ctx context.Context, from *pool, cost func() int, into *
 	return err
 }
 
-// Load calls read, which returns the cost of what it has read, until there is room for that. In between it calls
+// Load calls read, which returns the cost of what it has read, until there is memory for that. In between it calls
 // drop and waits, so that a waiting account has nothing in memory.
 func (a *Account) Load(ctx context.Context, read func() (cost int, err error), drop func()) error {
 	for {
@@ -144,7 +144,7 @@ func (a *Account) Turns() (turns *Turns) {
 	return turns
 }
 
-// Rest releases the room of a stream's last messages, and waits until the client is ready for more.
+// Rest releases the memory of a stream's last messages, and waits until the client is ready for more.
 func (a *Account) Rest(ctx context.Context) error {
 	if a.Settle(0); a == nil || a.Pause == nil {
 		return nil
@@ -152,7 +152,7 @@ func (a *Account) Rest(ctx context.Context) error {
 	return a.Pause(ctx)
 }
 
-// Detach passes the room for the response to the caller.
+// Detach passes the memory for the response to the caller.
 func (a *Account) Detach() (hold Hold) {
 	_ = a.change(func() error {
 		hold, a.response = a.response, Hold{}
@@ -167,8 +167,8 @@ func (a *Account) releaseUploadLocked() {
 	a.upload, a.borrowed = Hold{}, Claim{}
 }
 
-// TryUpload holds room for a request of size bytes instead of the previous one, unless it would have to wait.
-// Admit releases the room, and so does a size of 0.
+// TryUpload holds memory for a request of size bytes instead of the previous one, unless it would have to wait.
+// Admit releases the memory, and so does a size of 0.
 func (a *Account) TryUpload(size int) bool {
 	return a.change(func() (err error) {
 		if a.releaseUploadLocked(); size <= FreeUpload {

@@ -11,7 +11,7 @@ import (
 var (
 	// ErrOverloaded means that a call had no effect, because too much is in progress.
 	ErrOverloaded = errors.New("overloaded: too many commands are waiting")
-	// ErrNoRoom means that there is no room for another stream or wait.
+	// ErrNoRoom means that there is no memory for another stream or wait.
 	ErrNoRoom = fmt.Errorf("%w: too many streams are open", ErrOverloaded)
 	// ErrCrowded means that a connection is provisional, so that the client should use another node.
 	ErrCrowded = fmt.Errorf("%w: too many connections are open", ErrOverloaded)
@@ -29,7 +29,7 @@ type Node struct {
 	// Calls and streams have turns of their own, so that neither waits behind the other.
 	callTurns, streamTurns Turns
 	conns                  conns
-	// timedOut is when a call last waited for room in vain, and uploadDeferred when a request found none at once. Both
+	// timedOut is when a call last waited for memory in vain, and uploadDeferred when a request found none at once. Both
 	// are in Unix nanoseconds.
 	timedOut, uploadDeferred atomic.Int64
 }
@@ -63,13 +63,13 @@ func (n *Node) Used() (open, calls, messages int64) {
 // request and as a command. Every request can fit.
 func (n *Node) Call(fixed, size int) int { return min(fixed+2*size, n.Calls.Size()/4*3) }
 
-// Short reports whether clients wait for room, or were rejected a moment ago.
+// Short reports whether clients wait for memory, or were rejected a moment ago.
 func (n *Node) Short() bool {
 	return n.contended() || n.light.used.Load() > n.light.most || n.Calls.rejecting() ||
 		time.Since(time.Unix(0, n.uploadDeferred.Load())) < stallTime
 }
 
-// Rejecting reports whether a connection, a stream, a wait or a call has found no room within the last minute.
+// Rejecting reports whether a connection, a stream, a wait or a call has found no memory within the last minute.
 func (n *Node) Rejecting() bool {
 	return time.Since(time.Unix(0, max(n.Open.rejected.Load(), n.Calls.rejected.Load(), n.timedOut.Load()))) < time.Minute
 }
@@ -85,7 +85,7 @@ func (n *Node) poolOf(cost int) *pool {
 	return &n.heavy
 }
 
-// Try holds room for a response, unless it would have to wait.
+// Try holds memory for a response, unless it would have to wait.
 func (n *Node) Try(cost int) (Hold, bool) {
 	if Free(cost) {
 		return Hold{}, true
@@ -93,10 +93,10 @@ func (n *Node) Try(cost int) (Hold, bool) {
 	return n.poolOf(cost).try(cost)
 }
 
-// Force holds room for a response that exists already, even if it exceeds the budget. Others then wait longer.
+// Force holds memory for a response that exists already, even if it exceeds the budget. Others then wait longer.
 func (n *Node) Force(cost int) Hold { return n.poolOf(cost).force(cost) }
 
-// Watch claims room for one of the many watches of a stream, with a request of size bytes.
+// Watch claims memory for one of the many watches of a stream, with a request of size bytes.
 func (n *Node) Watch(size int, namespace string) (Claim, error) {
 	if n == nil {
 		return Claim{}, nil

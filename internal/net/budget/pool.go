@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 )
 
-// pool is room for large messages, which wait for it in order of arrival. An empty pool admits any size. Unlike a
+// pool is memory for large messages, which wait for it in order of arrival. An empty pool admits any size. Unlike a
 // semaphore, it takes no lock while nobody waits.
 type pool struct {
 	most    int64
@@ -24,13 +24,13 @@ type waiter struct {
 	granted chan Hold
 }
 
-// Hold is room for a message. The zero value holds nothing.
+// Hold is memory for a message. The zero value holds nothing.
 type Hold struct {
 	pool  *pool
 	bytes int
 }
 
-// Release returns the room. It must be called once.
+// Release returns the memory. It must be called once.
 func (h Hold) Release() {
 	if h.pool == nil {
 		return
@@ -64,7 +64,7 @@ func (p *pool) take(bytes int) (Hold, bool) {
 	}
 }
 
-// wait waits for room until ctx is done.
+// wait waits for memory until ctx is done.
 func (p *pool) wait(ctx context.Context, cost func() int) (Hold, error) {
 	w := &waiter{cost: cost, granted: make(chan Hold, 1)}
 	var place *list.Element
@@ -84,7 +84,7 @@ func (p *pool) wait(ctx context.Context, cost func() int) (Hold, error) {
 	return Hold{}, context.Cause(ctx)
 }
 
-// update changes the queue, and grants room to those at its front.
+// update changes the queue, and grants memory to those at its front.
 func (p *pool) update(change func()) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

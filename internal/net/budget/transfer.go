@@ -6,13 +6,13 @@ import (
 	"time"
 )
 
-// While the node is short of room, a client must move PieceBytes, or a whole message, in each stallTime.
+// While the node is short of memory, a client must move PieceBytes, or a whole message, in each stallTime.
 const (
 	stallTime  = time.Second
 	PieceBytes = 256 * kib
 )
 
-// Transfer ends a read or a write that makes too little progress while other clients need its room. It is
+// Transfer ends a read or a write that makes too little progress while other clients need its memory. It is
 // safe for concurrent use.
 type Transfer struct {
 	node          *Node

@@ -21,7 +21,7 @@ const (
 	envelopeBytes = 5
 )
 
-// body holds room for each large message of a request before it is read.
+// body holds memory for each large message of a request before it is read.
 type body struct {
 	io.ReadCloser
 	ctx     context.Context
@@ -32,12 +32,12 @@ type body struct {
 	enveloped bool
 	head      [envelopeBytes]byte
 	filled    int
-	// left is what remains of the current message. arriving is set while that has room of its own.
+	// left is what remains of the current message. arriving is set while that has memory of its own.
 	left     int64
 	arriving bool
 }
 
-// meterBody replaces the body of a request. If its size is known, it holds room for it.
+// meterBody replaces the body of a request. If its size is known, it holds memory for it.
 func meterBody(r *http.Request, account *budget.Account) error {
 	if r.Body == nil || r.Body == http.NoBody || edge.Endless(r.URL.Path) {
 		return nil
@@ -60,18 +60,18 @@ func meterBody(r *http.Request, account *budget.Account) error {
 	return b.begin(r.ContentLength)
 }
 
-// begin holds room for a message instead of the previous one.
+// begin holds memory for a message instead of the previous one.
 func (b *body) begin(size int64) error {
-	room := int(min(size, maxBytes))
-	if b.left = size; !b.account.TryUpload(room) {
+	held := int(min(size, maxBytes))
+	if b.left = size; !b.account.TryUpload(held) {
 		if b.shared && !b.account.Streams() {
 			return budget.ErrOverloaded
 		}
-		if err := b.account.Upload(b.ctx, func() int { return room }); err != nil {
+		if err := b.account.Upload(b.ctx, func() int { return held }); err != nil {
 			return err
 		}
 	}
-	if b.arriving = room > budget.FreeUpload; b.arriving {
+	if b.arriving = held > budget.FreeUpload; b.arriving {
 		b.account.Transfer.Begin()
 	}
 	return nil
@@ -106,11 +106,11 @@ func (b *body) readEnvelope(p []byte) (int, error) {
 		return n, err
 	}
 	size := int64(binary.BigEndian.Uint32(b.head[1:]))
-	room := size
+	held := size
 	if compressed := b.head[0]&1 != 0; compressed {
-		room = max(size, min(1000*size, unknownBytes)) // no more than gzip can expand to
+		held = max(size, min(1000*size, unknownBytes)) // no more than gzip can expand to
 	}
-	if rejection := b.begin(room); rejection != nil {
+	if rejection := b.begin(held); rejection != nil {
 		return 0, explain(rejection)
 	}
 	b.filled, b.left = 0, size

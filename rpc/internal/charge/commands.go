@@ -13,8 +13,8 @@ const valueBytes, claimBytes, resultBytes = 1 << 20, 8 << 20, 16 << 20
 // Proposer is the Propose method of a cluster.
 type Proposer func(ctx context.Context, shard uint64, cmd *logv1.Command) (*logv1.Result, error)
 
-// Propose proposes a command once the account of ctx has room for its result. After that, no read of the call
-// is rejected for lack of room.
+// Propose proposes a command once the account of ctx has memory for its result. After that, no read of the call
+// is rejected for lack of memory.
 func Propose(ctx context.Context, propose Proposer, shard uint64, cmd *logv1.Command) (*logv1.Result, error) {
 	account := budget.AccountOf(ctx)
 	if account == nil {

@@ -1,5 +1,5 @@
 // Package charge charges requests, reads and writes to the budget.Account of their call. All APIs share it: Handler
-// opens the account of an HTTP request, and Query and Propose hold room for a response before it is built.
+// opens the account of an HTTP request, and Query and Propose hold memory for a response before it is built.
 package charge
 
 import (
@@ -11,13 +11,13 @@ import (
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
 )
 
-// pageBytes is how much of a range is read before there is room for it.
+// pageBytes is how much of a range is read before there is memory for it.
 const pageBytes = 4 << 20
 
 // Querier is the Query method of a cluster.
 type Querier func(ctx context.Context, shard uint64, read api.ReadOptions, q *queryv1.Query) (*queryv1.Answer, error)
 
-// Query answers a query, and holds room for the response in the account of ctx. If it must wait for that, it
+// Query answers a query, and holds memory for the response in the account of ctx. If it must wait for that, it
 // drops the answer and reads again.
 func Query(ctx context.Context, query Querier, shard uint64, read api.ReadOptions, q *queryv1.Query) (answer *queryv1.Answer, err error) {
 	account := budget.AccountOf(ctx)

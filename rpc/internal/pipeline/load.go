@@ -33,7 +33,7 @@ func (l *load) costOf(call *conclavev1.Call, procedure *Procedure) int {
 // add waits until the stream has room, and divides the calls into those that the node admits and the
 // others, which do not count. open is false if the stream has ended.
 //
-// A stream may have a quarter of the node's room for calls. If the node is full, a stream first waits for its
+// A stream may have a quarter of the node's memory for calls. If the node is full, a stream first waits for its
 // own calls, so that only those without any are rejected.
 func (l *load) add(calls []*conclavev1.Call, procedures table) (admitted, rejected []*conclavev1.Call, open bool) {
 	cost, holders, shared := 0, true, &l.node.Calls

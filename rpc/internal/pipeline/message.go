@@ -45,7 +45,7 @@ type groupKey struct {
 	question   bool
 	local      bool // this node's state may answer
 	repeatable bool
-	// large is set for lists, and for changes that return values or jobs. They may have to wait for room.
+	// large is set for lists, and for changes that return values or jobs. They may have to wait for memory.
 	large bool
 }
 

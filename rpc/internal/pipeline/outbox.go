@@ -31,7 +31,7 @@ type outbox struct {
 func (o *outbox) init(node *budget.Node) { o.change.L, o.node = &o.mu, node }
 
 // awaitRoom waits while the client has unread answers: more than a message, or any to speak of while the
-// node is short of room.
+// node is short of memory.
 func (o *outbox) awaitRoom() {
 	o.mu.Lock()
 	defer o.mu.Unlock()

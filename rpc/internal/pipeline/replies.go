@@ -17,7 +17,7 @@ type answers struct {
 	began   time.Time
 	replies []conclavev1.Reply
 	bytes   int // of the replies
-	// holds is the room of the large replies. The others have smallBytes, for which small is room.
+	// holds is the memory of the large replies. The others have smallBytes, for which small is memory.
 	holds      []budget.Hold
 	smallBytes int
 	small      budget.Hold
@@ -33,7 +33,7 @@ func (p *pipe) answers(began time.Time, expect int) *answers {
 	return &answers{pipe: p, began: began, replies: make([]conclavev1.Reply, 0, expect)}
 }
 
-// add answers a call, and takes over the room for its response, which may be none.
+// add answers a call, and takes over the memory for its response, which may be none.
 func (a *answers) add(procedure *Procedure, id uint64, size int, response proto.Message, hold budget.Hold) {
 	encoded, err := a.pipe.encode(response)
 	if err != nil {
@@ -68,7 +68,7 @@ func (a *answers) account(procedure *Procedure, id uint64, size, bytes int) {
 	a.smallBytes += bytes + messageCost
 }
 
-// release releases the room of answers, which may be nil.
+// release releases the memory of answers, which may be nil.
 func (a *answers) release() {
 	if a == nil {
 		return

@@ -14,7 +14,7 @@ import (
 	"github.com/conclavehq/conclave/rpc/internal/charge"
 )
 
-// proposeWithin proposes changes that return values or jobs, as many at a time as the node has room for.
+// proposeWithin proposes changes that return values or jobs, as many at a time as the node has memory for.
 func (p *pipe) proposeWithin(ctx context.Context, began time.Time, g *group) {
 	account := p.Budget.Account(nil, 0)
 	defer account.Close()
@@ -46,7 +46,7 @@ func (p *pipe) proposeWithin(ctx context.Context, began time.Time, g *group) {
 				if estimate, bound := charge.Bound(p.Budget, part.commands[o.Index]); o.Err == nil {
 					p.Budget.Observe(estimate, bound, charge.ResultCost(o.Result), delayed)
 				}
-				holds[o.Index].Release() // the answers have their own room
+				holds[o.Index].Release() // the answers have their own memory
 			}
 			p.put(answers)
 		})
@@ -54,7 +54,7 @@ func (p *pipe) proposeWithin(ctx context.Context, began time.Time, g *group) {
 	}
 }
 
-// askWithin runs queries one at a time, each once the node has room for its response. It returns those for which
+// askWithin runs queries one at a time, each once the node has memory for its response. It returns those for which
 // this node's state is too old.
 func (p *pipe) askWithin(ctx context.Context, began time.Time, g *group) (again *group) {
 	account := p.Budget.Account(nil, 0)
@@ -70,7 +70,7 @@ func (p *pipe) askWithin(ctx context.Context, began time.Time, g *group) (again 
 		if !answers.settle(ctx, g, i, answer, err, account.Detach()) {
 			again = g.retry(again, i)
 		}
-		if len(answers.holds) > 0 || i == len(g.queries)-1 { // the next query must not wait for their room
+		if len(answers.holds) > 0 || i == len(g.queries)-1 { // the next query must not wait for their memory
 			p.putRead(g, answers)
 			answers = p.answers(began, 0)
 		}
@@ -78,7 +78,7 @@ func (p *pipe) askWithin(ctx context.Context, began time.Time, g *group) (again 
 	return again
 }
 
-// settle answers a read of a group, and takes over the room for its response. It returns false if the read
+// settle answers a read of a group, and takes over the memory for its response. It returns false if the read
 // must be repeated with the latest state.
 func (a *answers) settle(ctx context.Context, g *group, i int, answer *queryv1.Answer, err error, hold budget.Hold) bool {
 	call := &g.calls[i]

@@ -101,10 +101,10 @@ func (p *pipe) relay(began time.Time, call openCall, request []byte, account *bu
 	return call.procedure.Stream(ctx, request, func(message proto.Message) error { return p.tell(ctx, call.id, w, account, message) })
 }
 
-// tell sends a message of a stream. If the account holds room for it, it waits until it is sent.
+// tell sends a message of a stream. If the account holds memory for it, it waits until it is sent.
 func (p *pipe) tell(ctx context.Context, id uint64, w *window, account *budget.Account, message proto.Message) error {
 	held := account.Holds()
-	if held && w.unprocessed.Load() >= windowBytes { // the room is in use until the client catches up
+	if held && w.unprocessed.Load() >= windowBytes { // the memory is in use until the client catches up
 		stalled, cut := context.WithCancelCause(ctx)
 		defer cut(nil)
 		transfer := p.Budget.Transfer(func() { cut(budget.ErrOverloaded) })

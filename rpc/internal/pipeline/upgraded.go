@@ -13,7 +13,7 @@ import (
 	"github.com/conclavehq/conclave/rpc/apierror"
 )
 
-// holderMessageBytes is the size up to which a connection for renewals and releases never waits for room.
+// holderMessageBytes is the size up to which a connection for renewals and releases never waits for memory.
 const holderMessageBytes = 256 << 10
 
 // upgraded is a stream on an upgraded connection.
@@ -22,11 +22,11 @@ type upgraded struct {
 	server *Server
 	json   bool
 	ctx    context.Context
-	// uploads holds room for the message that was received last. Its Transfer supervises the receiver, and sends
+	// uploads holds memory for the message that was received last. Its Transfer supervises the receiver, and sends
 	// the sender.
 	uploads *budget.Account
 	sends   *budget.Transfer
-	// Only the receiver uses these. arriving is set while a message with room of its own arrives, and renewing if
+	// Only the receiver uses these. arriving is set while a message with memory of its own arrives, and renewing if
 	// the last call was a renewal or a release.
 	arriving, renewing bool
 }

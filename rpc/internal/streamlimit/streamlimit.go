@@ -26,7 +26,7 @@ func MarkHTTP1(next http.Handler) http.Handler {
 	})
 }
 
-// MayWait counts a call that is about to block as a wait. It returns an error if there is no room for that, or if
+// MayWait counts a call that is about to block as a wait. It returns an error if there is no memory for that, or if
 // the call must give up its connection instead.
 func MayWait(ctx context.Context) error {
 	if err := spareConnections(ctx, "waits over HTTP/1.1"); err != nil {
