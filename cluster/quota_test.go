@@ -116,8 +116,8 @@ func TestSizeQuota(t *testing.T) {
 func TestLocksOfEtcdOverASizeQuota(t *testing.T) {
 	testtier.Slow(t)
 	blue := newTenant(t, api.NamespaceOptions{})
-	leasedPut := func(lease int64, size int) *logv1.Command {
-		return &logv1.Command{Body: &logv1.Command_Put{Put: &logv1.Put{Key: []byte("lock"), Value: make([]byte, size), LeaseId: lease}}}
+	leasedPut := func(key string, lease int64, size int) *logv1.Command {
+		return &logv1.Command{Body: &logv1.Command_Put{Put: &logv1.Put{Key: []byte(key), Value: make([]byte, size), LeaseId: lease}}}
 	}
 	limit := func(bytes int64) {
 		if _, err := blue.SetQuota(within(t), "blue", &bytes, nil); err != nil {
@@ -132,17 +132,24 @@ func TestLocksOfEtcdOverASizeQuota(t *testing.T) {
 	blue.untilRejected()
 
 	blue.must(&logv1.Command{Body: &logv1.Command_GrantLease{GrantLease: &logv1.GrantLease{LeaseId: 8, TtlMs: 60_000}}})
-	blue.must(leasedPut(8, 100))
-	native := leasedPut(8, 100)
+	blue.must(leasedPut("lock", 8, 100))
+	proclaim := &logv1.Command{Body: &logv1.Command_Txn{Txn: &logv1.Txn{
+		Compares: []*logv1.Compare{{Key: []byte("lock"), Target: logv1.CompareTarget_COMPARE_TARGET_CREATE_REVISION, Operator: logv1.CompareOperator_COMPARE_OPERATOR_GREATER}},
+		Success:  []*logv1.TxnOp{{Op: &logv1.TxnOp_Put{Put: leasedPut("lock", 8, 100).GetPut()}}},
+	}}}
+	blue.must(proclaim)
+	native := leasedPut("new", 8, 100)
 	native.RequestId = &logv1.RequestId{Client: "c", Sequence: 1}
-	for name, put := range map[string]*logv1.Command{"a large key": leasedPut(8, 8<<10), "a long lease": leasedPut(7, 100), "the native API": native} {
+	for name, put := range map[string]*logv1.Command{
+		"a large key": leasedPut("new", 8, 8<<10), "a long lease": leasedPut("new", 7, 100), "an overwrite": leasedPut("lock", 8, 100), "the native API": native,
+	} {
 		if _, err := blue.try(put); !errors.Is(err, api.ErrNoSpace) {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
 
 	limit(300 << 10)
-	testkit.Until(t, patience, "a lock is rejected at twice the quota", func() bool { return errors.Is(second(blue.try(leasedPut(8, 100))), api.ErrNoSpace) })
+	testkit.Until(t, patience, "a lock is rejected at twice the quota", func() bool { return errors.Is(second(blue.try(proclaim)), api.ErrNoSpace) })
 }
 
 func TestRaisedSizeQuotaAdmitsTheNextWrite(t *testing.T) {

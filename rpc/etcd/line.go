@@ -155,7 +155,7 @@ func (p *place) reclaim(ctx context.Context) (revision int64, err error) {
 	p.found, p.first = true, true
 	command := &logv1.Command{NamespaceId: p.where.ID, Body: &logv1.Command_Txn{Txn: &logv1.Txn{
 		Compares: []*logv1.Compare{createdAt(p.key, p.created)},
-		Success:  []*logv1.TxnOp{{Op: &logv1.TxnOp_Put{Put: &logv1.Put{Key: []byte(p.key), IgnoreValue: true, IgnoreLease: true}}}},
+		Success:  []*logv1.TxnOp{{Op: &logv1.TxnOp_Put{Put: &logv1.Put{Key: []byte(p.key), IgnoreValue: true, LeaseId: p.lease}}}},
 	}}}
 	var result *logv1.Result
 	for {

@@ -59,16 +59,24 @@ func (b *batch) classify(c *candidate, l levels) (d demand) {
 }
 
 // resemblesLock reports whether a command with leases or leased keys can be a lock, a term or an instance of etcd's
-// APIs: it has no request ID, it is small, and so are the TTLs of its keys.
+// APIs. It has no request ID, it is small, and so are the TTLs of its keys. Each of those is new, or its creation is compared.
 func (b *batch) resemblesLock(c *candidate) bool {
-	resembles := c.decode().GetRequestId() == nil && len(c.encoded) <= smallWrite
-	eachOperation(c.decode(), func(op operation) {
-		if id := op.GetPut().GetLeaseId(); id != 0 && resembles {
-			answer := b.ask(c.decode(), &queryv1.Query{Body: &queryv1.Query_GetLease{GetLease: &queryv1.GetLease{LeaseId: id}}})
-			resembles = answer.GetGetLease().GetLease().GetTtlMs() <= liveTTL.Milliseconds()
+	command := c.decode()
+	resembles := command.GetRequestId() == nil && len(c.encoded) <= smallWrite
+	eachOperation(command, func(op operation) {
+		if put := op.GetPut(); put.GetLeaseId() != 0 && resembles {
+			lease := b.ask(command, &queryv1.Query{Body: &queryv1.Query_GetLease{GetLease: &queryv1.GetLease{LeaseId: put.GetLeaseId()}}})
+			resembles = lease.GetGetLease().GetLease().GetTtlMs() <= liveTTL.Milliseconds() && (comparesCreation(command.GetTxn(), put.GetKey()) ||
+				b.ask(command, &queryv1.Query{Body: &queryv1.Query_Range{Range: &logv1.Range{Key: put.GetKey(), CountOnly: true}}}).GetRange().GetCount() == 0)
 		}
 	})
 	return resembles
+}
+
+func comparesCreation(txn *logv1.Txn, key []byte) bool {
+	return slices.ContainsFunc(txn.GetCompares(), func(c *logv1.Compare) bool {
+		return c.GetTarget() == logv1.CompareTarget_COMPARE_TARGET_CREATE_REVISION && string(c.GetKey()) == string(key)
+	})
 }
 
 // classifyKick returns what a command is to the memory if it is a kick. A dead job takes no memory, and
