@@ -2,7 +2,7 @@ package core
 
 import (
 	"fmt"
-	"time"
+	"strings"
 
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 )
@@ -45,5 +45,9 @@ func LimitEnds(r Reader, limit *logv1.TimeLimit, leaseID int64) bool {
 
 // LimitReason returns the reason of a loss with CauseTimeLimit.
 func LimitReason(limit *logv1.TimeLimit) string {
-	return fmt.Sprintf("it was neither released nor extended within %s", time.Duration(min(limit.GetLimitMs(), MaxSpan))*time.Millisecond)
+	seconds := fmt.Sprint(limit.GetLimitMs() / 1000)
+	if ms := limit.GetLimitMs() % 1000; ms != 0 {
+		seconds += strings.TrimRight(fmt.Sprintf(".%03d", ms), "0")
+	}
+	return fmt.Sprintf("it was neither released nor extended within %ss", seconds)
 }

@@ -60,7 +60,7 @@ func all(lists ...[]string) []string {
 
 // everywhere is any directory of the module.
 var everywhere = []string{".", "benchmarks/...", "cluster/...", "cmd/...", "conclavetest/...", "embed/...",
-	"examples/...", "internal/...", "node/...", "recipes/...", "rpc/...", "sdk/...", "statemachine/...", "test/...", "tools/..."}
+	"examples/...", "internal/...", "node/...", "proto/internal/...", "recipes/...", "rpc/...", "sdk/...", "statemachine/...", "test/...", "tools/..."}
 
 var bans = []ban{
 	{

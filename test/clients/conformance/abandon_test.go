@@ -7,6 +7,7 @@ import (
 
 	"github.com/conclavehq/conclave/internal/dev/testkit"
 	"github.com/conclavehq/conclave/internal/dev/testtier"
+	"github.com/conclavehq/conclave/internal/pause"
 	"github.com/conclavehq/conclave/test/clients/conformance/proxy"
 )
 
@@ -93,7 +94,7 @@ func TestResumeAfterAnOutage(t *testing.T) {
 	for _, node := range nodes.Nodes[1:] {
 		node.Kill()
 	}
-	time.Sleep(defaultTTL + 3*time.Second)
+	pause.For(t.Context(), defaultTTL+3*time.Second) // the outage
 	testkit.Must(t, nodes.Nodes[1].Start())
 	// Every attempt is new, so that no backoff hides the quorum's return.
 	returned := make(chan time.Time, 1)
@@ -106,7 +107,7 @@ func TestResumeAfterAnOutage(t *testing.T) {
 				}
 			}
 		}()
-		time.Sleep(50 * time.Millisecond)
+		pause.For(t.Context(), 50*time.Millisecond)
 		return len(returned) > 0
 	})
 	if len(returned) == 0 {
