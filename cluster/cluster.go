@@ -33,6 +33,7 @@ import (
 	"github.com/conclavehq/conclave/cluster/internal/serve/reader"
 	"github.com/conclavehq/conclave/cluster/internal/serve/router"
 	"github.com/conclavehq/conclave/cluster/internal/serve/system"
+	"github.com/conclavehq/conclave/statemachine/journal"
 )
 
 // Cluster is this node as a member of its cluster. It is safe for concurrent use.
@@ -60,6 +61,7 @@ type Cluster struct {
 	disk       *diskspace.Monitor
 	gate       *admission.Gate
 	quota      *quota.Monitor
+	journal    *journal.Journal
 	router     *router.Router
 	leadership *leadership.Transfers
 	failover   *failover.Monitor
@@ -131,7 +133,7 @@ func (c *Cluster) start(ctx context.Context) (err error) {
 	c.cfg.Log.Info().Str("name", c.id.Name).Str("cluster", api.FormatID(c.id.ClusterID)).Uint64("replica", c.id.ReplicaID).
 		Str("peer_url", c.cfg.AdvertisePeerURL).Msg("node started")
 	c.cfg.Clock.join(c.replicas)
-	c.life.run(c.keepTime, c.locator.Run, c.reader.Run, c.reconciler.Run, c.governor.Run, c.quota.Run, c.upgrade.Run, c.repairer.Run)
+	c.life.run(c.keepTime, c.locator.Run, c.reader.Run, c.reconciler.Run, c.governor.Run, c.quota.Run, c.upgrade.Run, c.repairer.Run, c.journal.Run)
 	c.life.run(c.replicas.Run, c.catalog.Run, c.registrar.Run, c.tables.Run, c.members.Run, c.disk.Run, c.gate.Run, c.failover.Run, c.fitness.Run)
 	return nil
 }

@@ -98,6 +98,8 @@ type Config struct {
 	// FinalizeAfter is how long this node must have run its version before an upgrade is finalized
 	// automatically. Zero or less disables that for the whole cluster.
 	FinalizeAfter time.Duration
+	// JournalRetention is how long the node keeps who had each lock, term, instance and partition; 0 is not at all.
+	JournalRetention time.Duration
 
 	// NewMachine returns the state machine of a replica, not yet opened. Required.
 	NewMachine func(MachineConfig) Machine

@@ -76,5 +76,6 @@ func (c *Cluster) disassemble(endCalls func()) {
 	c.peers.Wait()
 	endCalls()
 	c.replicas.Close()
+	c.journal.Close()
 	c.client.Close()
 }

@@ -32,6 +32,7 @@ import (
 	"github.com/conclavehq/conclave/cluster/internal/serve/reader"
 	"github.com/conclavehq/conclave/cluster/internal/serve/router"
 	"github.com/conclavehq/conclave/cluster/internal/serve/system"
+	"github.com/conclavehq/conclave/statemachine/journal"
 )
 
 // This file derives the options of each component from Config, and connects the components. All
@@ -41,12 +42,21 @@ import (
 // test also covers a node without replicas.
 const detourVariable = "CONCLAVE_TEST_REMOTE"
 
-// assemble creates the components of a node that has an identity. It opens and starts nothing.
+// assemble creates the components of a node that has an identity. It opens only the journal, and starts nothing.
 func (c *Cluster) assemble(tolerate bool) {
 	cfg, stopping := &c.cfg, c.life.stopping
 	c.time = timekeeper.New(cfg.Log)
+	c.journal = journal.Open(journal.Options{
+		Dir: cfg.dir().Journal(), Cluster: c.id.ClusterID, Retention: cfg.JournalRetention, Now: c.Now, Log: cfg.Log,
+		LowOnDisk: func() bool { return c.disk.Last().LowOnDisk },
+		Namespace: func(id uint32) string { return c.catalog.NamespaceByID(id).GetName() },
+		Leads: func(shard uint64) bool {
+			local, hosted := c.replicas.Replica(shard)
+			return hosted && local.Leads()
+		},
+	})
 	c.replicas = replica.NewHost(replica.Options{
-		Dir: cfg.dir(), Identity: c.id, PeerURL: cfg.AdvertisePeerURL, NewMachine: cfg.NewMachine,
+		Dir: cfg.dir(), Identity: c.id, PeerURL: cfg.AdvertisePeerURL, NewMachine: cfg.NewMachine, Journal: c.journal,
 		Tick: cfg.Tick, HeartbeatTicks: cfg.HeartbeatTicks, ElectionTicks: cfg.ElectionTicks,
 		SnapshotEntries: cfg.SnapshotEntries, CompactionOverhead: cfg.CompactionOverhead, SnapshotBytes: cfg.SnapshotBytes,
 		MaxQueuedOps: cfg.MaxQueuedOps, MaxQueuedBytes: cfg.MaxQueuedBytes, Memory: cfg.RaftMemory, LogBudget: cfg.logBudget(),

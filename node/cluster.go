@@ -47,6 +47,7 @@ func clusterConfig(opts Options, peers []socket, n *Node) (cluster.Config, error
 		DataShards:       settings.DataShards,
 		Version:          version.Version,
 		FinalizeAfter:    settings.FinalizeAfter,
+		JournalRetention: settings.JournalRetention,
 		Clock:            opts.Clock,
 		SnapshotEntries:  settings.SnapshotCount,
 

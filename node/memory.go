@@ -64,6 +64,7 @@ func (b *buffers) newMachine(c cluster.MachineConfig) cluster.Machine {
 		SyncBytes: c.SyncBytes,
 		FeedBytes: int(b.budget.WatchBuffer),
 		Results:   c.Results,
+		Journal:   c.Journal,
 		Log:       c.Log,
 		Store:     storage,
 	})

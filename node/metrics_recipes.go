@@ -28,7 +28,7 @@ var (
 	sessionsExpiredDesc = namespaceDesc("sessions_expired_total", "Leases that expired instead of being revoked, except those that were only a TTL for keys.")
 	disconnectedDesc    = namespaceDesc("sessions_disconnected", "Sessions that are in the grace period of release_on_disconnect.")
 	disconnectEndsDesc  = namespaceDesc("sessions_expired_on_disconnect_total", "Expired sessions that were disconnected; see release_on_disconnect.")
-	holdsLostDesc       = namespaceDesc("holds_lost_total", "Grants (lock, election, claim, barrier or partitions) that expired, were broken by someone other than their holder, or reached the time_limit of a lock or a term.", "kind", "cause")
+	holdsLostDesc       = namespaceDesc("holds_lost_total", "Grants (lock, election, claim, barrier, partitions or instance) that expired, were broken by someone other than their holder, or reached the time_limit of a lock or a term.", "kind", "cause")
 	locksDesc           = namespaceDesc("locks_held", "Locks that have a holder.")
 	lockWaitersDesc     = namespaceDesc("lock_waiters", "Waiters of all locks.")
 	longestHoldDesc     = namespaceDesc("lock_longest_hold_seconds", "Longest current hold of a lock. Of shared holds, that in the first slot counts.")
@@ -94,6 +94,8 @@ func (m recipeMetrics) Collect(metrics chan<- prometheus.Metric) {
 		s := series{metrics, []string{key.Namespace}}
 		s.counter(sessionsExpiredDesc, l.Sessions)
 		s.counter(disconnectEndsDesc, l.Disconnected)
+		s.counter(holdsLostDesc, l.ExpiredInstances, "instance", "expired")
+		s.counter(holdsLostDesc, l.RemovedInstances, "instance", "broken")
 		for kind, label := range grantKinds {
 			s.counter(holdsLostDesc, l.Expired[kind], label, "expired")
 			s.counter(holdsLostDesc, l.Broken[kind], label, "broken")

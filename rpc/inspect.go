@@ -61,7 +61,9 @@ func (h *inspectHandler) calls() []*procedure {
 		calling(procedures.GetOverview, h.GetOverview),
 		calling(procedures.SearchResources, h.SearchResources),
 		calling(procedures.Explain, h.Explain),
-		asking(procedures.ListHolds, h.planListHolds),
+		calling(procedures.GetHistory, h.GetHistory),
+		calling(procedures.ListContendedLocks, h.ListContendedLocks),
+		calling(procedures.ListHolds, h.ListHolds),
 		asking(procedures.ListPossessions, planListPossessions),
 		calling(procedures.GetSeries, h.GetSeries),
 		calling(procedures.SearchJobs, h.SearchJobs),
@@ -200,18 +202,6 @@ func (h *inspectHandler) Explain(ctx context.Context, req *conclavev1.ExplainReq
 		out.Sentences = append(out.Sentences, limits...)
 		return out, err
 	})
-}
-
-func (h *inspectHandler) planListHolds(req *conclavev1.ListHoldsRequest) (out question[*conclavev1.ListHoldsResponse], err error) {
-	err = asked(req, func(c *check) { c.name("name", req.GetName()) })
-	out.namespace = req.GetNamespace()
-	out.query = &queryv1.Query{Body: &queryv1.Query_ListHolds{ListHolds: &queryv1.ListHolds{Name: req.GetName()}}}
-	out.respond = func(answer *queryv1.Answer) *conclavev1.ListHoldsResponse {
-		return &conclavev1.ListHoldsResponse{
-			Holds: translate.Each(answer.GetListHolds().GetHolds(), translate.EndedHold), RecordedSince: timestamppb.New(h.started),
-		}
-	}
-	return out, err
 }
 
 func planListPossessions(req *conclavev1.ListPossessionsRequest) (out question[*conclavev1.ListPossessionsResponse], err error) {

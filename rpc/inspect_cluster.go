@@ -73,7 +73,9 @@ func (h *inspectHandler) GetClusterView(ctx context.Context, _ *conclavev1.GetCl
 	}
 	out.LastBackup, out.LastBackupKnown = translate.Timestamp(backupMs), reported
 	placement := h.cluster.Placement()
-	out.Warnings = clusterWarnings(members, placement, h.rights.QuotaAlarms(viewer), h.rights.Enabled(), func(m cluster.Member) string {
+	alarms := h.rights.QuotaAlarms(viewer)
+	out.QuotaWarnings = quotaWarnings(alarms)
+	out.Warnings = clusterWarnings(members, placement, alarms, h.rights.Enabled(), func(m cluster.Member) string {
 		return cluster.MemoryAdvice(h.rights.MemoryUse(ctx, m.Status.GetMostMemory()))
 	})
 	out.Warnings = append(out.Warnings, clientWarnings(h.rights.DueCertificates(viewer))...)

@@ -58,7 +58,7 @@ func (w *warnings) add(message string, subject any) {
 }
 
 // clusterWarnings returns what needs attention although the cluster still serves.
-func clusterWarnings(members []cluster.Member, placement api.Placement, alarms []cluster.QuotaAlarm, authenticated bool, memoryAdvice func(cluster.Member) string) (lines []string) {
+func clusterWarnings(members []cluster.Member, placement api.Placement, alarms []cluster.QuotaAlarm, authenticated bool, memoryAdvice func(cluster.Member) string) []string {
 	w := warnings{subjects: make(map[string][]string)}
 	var versions []string
 	for _, m := range members {
@@ -91,6 +91,12 @@ func clusterWarnings(members []cluster.Member, placement api.Placement, alarms [
 			}
 		}
 	}
+	return slices.Concat(w.lines(), quotaWarnings(alarms), placement.Warnings)
+}
+
+// quotaWarnings returns the warnings about the quotas of namespaces.
+func quotaWarnings(alarms []cluster.QuotaAlarm) []string {
+	w := warnings{subjects: make(map[string][]string)}
 	for _, alarm := range alarms {
 		if alarm.OverSize {
 			w.add("namespaces over their size quota: {}", alarm.Name)
@@ -103,10 +109,14 @@ func clusterWarnings(members []cluster.Member, placement api.Placement, alarms [
 			w.add("namespaces over their write quota: {}", alarm.Name)
 		}
 	}
+	return w.lines()
+}
+
+func (w *warnings) lines() (lines []string) {
 	for _, message := range w.messages {
 		lines = append(lines, strings.Replace(message, "{}", names.List(w.subjects[message]), 1))
 	}
-	return append(lines, placement.Warnings...)
+	return lines
 }
 
 func (w *warnings) addMember(m cluster.Member, memoryAdvice string) {

@@ -67,7 +67,7 @@ func planPauseQueue(req *conclavev1.PauseQueueRequest) (out change[*conclavev1.P
 	if err != nil {
 		return out, err
 	}
-	pause := &logv1.PauseQueue{Queue: req.GetQueue(), Reason: req.GetReason(), ForMs: translate.Millis(req.GetDuration())}
+	pause := &logv1.PauseQueue{Queue: req.GetQueue(), Reason: req.GetReason(), ForMs: translate.Millis(req.GetDuration()), UnlessPaused: req.GetUnlessPaused()}
 	out.of, out.command = req, &logv1.Command{Body: &logv1.Command_PauseQueue{PauseQueue: pause}}
 	out.respond = func(result *logv1.Result) *conclavev1.PauseQueueResponse {
 		return &conclavev1.PauseQueueResponse{Revision: result.GetRevision()}
@@ -76,10 +76,17 @@ func planPauseQueue(req *conclavev1.PauseQueueRequest) (out change[*conclavev1.P
 }
 
 func planResumeQueue(req *conclavev1.ResumeQueueRequest) (out change[*conclavev1.ResumeQueueResponse], err error) {
-	if err := validated(req, func(c *check) { c.name("queue", req.GetQueue()) }); err != nil {
+	if err := validated(req, func(c *check) {
+		c.name("queue", req.GetQueue())
+		c.reason("only.reason", req.GetOnly().GetReason())
+	}); err != nil {
 		return out, err
 	}
-	out.of, out.command = req, &logv1.Command{Body: &logv1.Command_ResumeQueue{ResumeQueue: &logv1.ResumeQueue{Queue: req.GetQueue()}}}
+	resume := &logv1.ResumeQueue{Queue: req.GetQueue()}
+	if only := req.GetOnly(); only != nil {
+		resume.Only = &logv1.QueuePause{Reason: only.GetReason(), SinceMs: only.GetSince().AsTime().UnixMilli()}
+	}
+	out.of, out.command = req, &logv1.Command{Body: &logv1.Command_ResumeQueue{ResumeQueue: resume}}
 	out.respond = func(result *logv1.Result) *conclavev1.ResumeQueueResponse {
 		return &conclavev1.ResumeQueueResponse{Revision: result.GetRevision(), WasPaused: result.GetResumeQueue().GetWasPaused()}
 	}

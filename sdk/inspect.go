@@ -49,6 +49,8 @@ type CommandLine struct {
 type Explanation struct {
 	// Sentences is empty if nothing holds or waits for it.
 	Sentences []Sentence
+	// LastChange describes the last end or change of status in the history. It has no phrases if there is none.
+	LastChange Sentence
 	// RootBlockers are the mutexes that a mutex waits for, directly or not, and whose holders wait
 	// for no other. Cycle is a wait-for cycle that it is in or waits for.
 	RootBlockers, Cycle []string
@@ -66,7 +68,7 @@ func (c *Client) Explain(ctx context.Context, name, part string) (*Explanation, 
 	}
 	return &Explanation{
 		Sentences: each(res.GetSentences(), sentenceFrom), RootBlockers: res.GetGraph().GetRootBlockers(), Cycle: res.GetGraph().GetCycle(),
-		Restricted: res.GetRestricted(), Truncated: res.GetTruncated(),
+		LastChange: sentenceFrom(res.GetLastChange()), Restricted: res.GetRestricted(), Truncated: res.GetTruncated(),
 	}, nil
 }
 

@@ -40,7 +40,7 @@ func (m *Machine) commit() error {
 	}
 	m.changed.add(a.touched)
 	m.countLosses(a.events)
-	m.holds.Record(a.events)
+	m.config.Journal.Add(m.config.Shard, a.entries, a.db.FilesVersion())
 	m.disconnects.Record(a.events)
 	m.feed.PublishExcept(omitted, a.events, progress, a.shard.GetAppliedIndex())
 	for _, ns := range a.dropped {
@@ -121,6 +121,7 @@ func (a *applier) reset() {
 	for _, ns := range a.touched {
 		ns.touched, ns.restarted, ns.rescheduled, ns.oldSchedules, ns.omitted = false, false, false, false, nil
 	}
-	a.touched = a.touched[:0]
+	clear(a.entries)
+	a.touched, a.entries = a.touched[:0], a.entries[:0]
 	a.batch, a.events, a.dropped, a.outcomes, a.fresh, a.hash = nil, nil, nil, nil, nil, false
 }

@@ -6,6 +6,7 @@ import (
 	"github.com/rs/zerolog"
 
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
+	"github.com/conclavehq/conclave/statemachine/journal"
 	"github.com/conclavehq/conclave/statemachine/store"
 )
 
@@ -52,6 +53,9 @@ type Config struct {
 	// the entry's header. Entries of other processes are reported too, so IDs must be
 	// unique among the proposers of a shard.
 	Results func(batchID uint64, results []*logv1.Result)
+
+	// Journal, if not nil, gets the events of each commit, and answers GetHistory.
+	Journal *journal.Journal
 
 	// Log receives messages for the operator. The zero value drops them.
 	Log zerolog.Logger

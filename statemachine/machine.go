@@ -16,7 +16,6 @@ import (
 	storagev1 "github.com/conclavehq/conclave/proto/gen/conclave/storage/v1"
 	"github.com/conclavehq/conclave/recipes"
 	"github.com/conclavehq/conclave/statemachine/feed"
-	"github.com/conclavehq/conclave/statemachine/holds"
 	"github.com/conclavehq/conclave/statemachine/internal/disconnects"
 	"github.com/conclavehq/conclave/statemachine/internal/removals"
 	"github.com/conclavehq/conclave/statemachine/mvcc"
@@ -41,7 +40,6 @@ type Machine struct {
 	old, scheduled scheduleEvents
 	// operations is for metrics, and no part of the state.
 	operations  stats.Operations
-	holds       holds.History
 	disconnects disconnects.History
 	removals    removals.History
 	changed     changedNamespaces
@@ -188,6 +186,7 @@ func (m *Machine) install(a *applier) (old *store.DB) {
 	m.changed.add(live) // after the DB, which the reader then measures
 	m.removals.Reset()
 
+	m.config.Journal.Begin(m.config.Shard, a.shard.GetAppliedIndex())
 	m.feed.Reset(progress, a.shard.GetAppliedIndex())
 	m.progress.advance(a.shard)
 	return old

@@ -5,6 +5,7 @@ import (
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
 	"github.com/conclavehq/conclave/recipes"
+	"github.com/conclavehq/conclave/recipes/core"
 )
 
 // Operations returns the counts of the operations since the machine was created.
@@ -66,6 +67,17 @@ func (m *Machine) countLosses(events []*queryv1.Event) {
 				losses.Limited[body.Lost.GetKind()] = 1
 			case broken:
 				losses.Broken[body.Lost.GetKind()] = 1
+			}
+		case *queryv1.Event_History:
+			switch r := body.History; {
+			case r.GetThing() != logv1.Thing_THING_SERVICE:
+				continue
+			case r.GetCause() == core.CauseExpired:
+				losses.ExpiredInstances = 1
+			case r.GetLost():
+				losses.RemovedInstances = 1
+			default:
+				continue
 			}
 		default:
 			continue

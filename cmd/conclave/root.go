@@ -20,6 +20,7 @@ import (
 	"github.com/conclavehq/conclave/cmd/conclave/internal/counter"
 	"github.com/conclavehq/conclave/cmd/conclave/internal/election"
 	"github.com/conclavehq/conclave/cmd/conclave/internal/founded"
+	"github.com/conclavehq/conclave/cmd/conclave/internal/history"
 	"github.com/conclavehq/conclave/cmd/conclave/internal/kv"
 	"github.com/conclavehq/conclave/cmd/conclave/internal/mutex"
 	"github.com/conclavehq/conclave/cmd/conclave/internal/outbox"
@@ -114,7 +115,7 @@ func newRootCommand(a *cli.App) *cobra.Command {
 	}
 	add("keys", kv.Commands(a))
 	add("recipes", mutex.Commands(a), election.Commands(a), queue.Commands(a), registry.Commands(a), rate.Commands(a),
-		counter.Commands(a), barrier.Commands(a), partition.Commands(a), outbox.Commands(a), why.Commands(a))
+		counter.Commands(a), barrier.Commands(a), partition.Commands(a), outbox.Commands(a), why.Commands(a), history.Commands(a))
 	add("cluster", server.Commands(), admin.Commands(a), auth.Commands(a, server.ResetRootCommand(a)), snapshot.Commands(a),
 		apply.Commands(a), bench.Commands(a), []*cobra.Command{newVersionCommand(a), newManCommand(), founded.NewCommand()})
 	root.InitDefaultHelpCmd()

@@ -114,6 +114,8 @@ type Server struct {
 	AutoCompactionRetention string `flag:"auto-compaction-retention"`
 	// RetentionIsSet applies it also to namespaces from before there was a default.
 	RetentionIsSet bool `flag:"-"`
+	// JournalRetention is how long the node keeps the records of conclave history; 0 is not at all.
+	JournalRetention time.Duration `flag:"journal-retention"`
 	// FinalizeAfter is how long after the last node's upgrade that is finalized; 0 is never.
 	FinalizeAfter time.Duration `flag:"finalize-after"`
 	// CorruptCheckTime is the interval between scrubs; 0 is never.
@@ -175,6 +177,7 @@ func Default() Server {
 		InitialClusterToken: "conclave-cluster",
 		DataShards:          2,
 		FinalizeAfter:       24 * time.Hour,
+		JournalRetention:    7 * 24 * time.Hour,
 		HeartbeatInterval:   60,
 		ElectionTimeout:     600,
 		SnapshotCount:       20_000,

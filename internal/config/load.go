@@ -56,6 +56,7 @@ func Flags(flags *pflag.FlagSet, d Server) {
 	flags.Int64("quota-backend-bytes", 0, "maximum size of a node's state in bytes, above which writes that grow it are rejected; 0 for no quota")
 	flags.String("auto-compaction-retention", d.AutoCompactionRetention, "key history to retain: a duration such as 1h, a number of hours or, with --auto-compaction-mode revision, a number of revisions; 0 retains all")
 	flags.String("auto-compaction-mode", d.AutoCompactionMode, "unit of --auto-compaction-retention: periodic (time) or revision")
+	flags.Duration("journal-retention", d.JournalRetention, "how long the node keeps the records of conclave history, in at most 80MiB for each week and 1GiB in all; 0 removes them")
 	flags.Duration("corrupt-check-time", d.CorruptCheckTime, "interval between scrubs, which check this node's files and compare the replicas; 0 disables them, unless CompactHashCheck is set")
 	flags.Duration("compact-hash-check-time", d.CompactHashCheckTime, "interval between scrubs with --feature-gates CompactHashCheck=true")
 	dnsFlags(flags, &d.DNS)

@@ -25,7 +25,7 @@ var flagGroups = []struct{ title, flags string }{
 		discovery-cacert discovery-cert discovery-key discovery-insecure-transport discovery-insecure-skip-tls-verify discovery`},
 	{"Raft timeouts and log compaction", "heartbeat-interval election-timeout snapshot-count snapshot-catchup-entries"},
 	{"Memory, disk space, history compaction and corruption checks", `min-free-space memory-limit quota-backend-bytes auto-compaction-mode
-		auto-compaction-retention corrupt-check-time compact-hash-check-time`},
+		auto-compaction-retention journal-retention corrupt-check-time compact-hash-check-time`},
 	{"Client TLS and mTLS", `cert-file key-file trusted-ca-file client-cert-auth client-cert-optional client-crl-file client-cert-allowed-cn
 		client-cert-allowed-hostname auto-tls`},
 	{"Peer TLS", `peer-cert-file peer-key-file peer-trusted-ca-file peer-client-cert-auth peer-client-cert-file peer-client-key-file

@@ -11,6 +11,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"time"
 )
 
 const leastSnapshotCount = 50
@@ -154,6 +155,9 @@ func (s *Server) checkNumbers() error {
 	}
 	if s.FinalizeAfter < 0 {
 		return errors.New("--finalize-after must not be negative; use 0 to disable automatic finalization")
+	}
+	if s.JournalRetention < 0 || s.JournalRetention > 0 && s.JournalRetention < time.Minute {
+		return errors.New("--journal-retention must be at least 1m; use 0 to disable the history")
 	}
 	if s.CorruptCheckTime < 0 || s.CompactHashCheckTime <= 0 {
 		return errors.New("--corrupt-check-time must not be negative, and --compact-hash-check-time must be above 0")

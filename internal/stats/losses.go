@@ -11,12 +11,16 @@ type Losses struct {
 	Sessions, Disconnected int64
 	// Expired, Limited (at a time limit) and Broken count grants by LostEvent.Kind.
 	Expired, Limited, Broken [GrantKinds]int64
+	// ExpiredInstances and RemovedInstances count service instances. An administrator has removed the latter.
+	ExpiredInstances, RemovedInstances int64
 }
 
 // Plus returns the sum of two counts.
 func (l Losses) Plus(other Losses) Losses {
 	l.Sessions += other.Sessions
 	l.Disconnected += other.Disconnected
+	l.ExpiredInstances += other.ExpiredInstances
+	l.RemovedInstances += other.RemovedInstances
 	for kind := range GrantKinds {
 		l.Expired[kind] += other.Expired[kind]
 		l.Limited[kind] += other.Limited[kind]

@@ -26,7 +26,7 @@ func Campaign(tx core.Tx, cmd *logv1.Campaign) (*logv1.CampaignResult, *logv1.Re
 	who := &storagev1.CandidateRecord{
 		LeaseId: leaseID,
 		Value:   cmd.GetValue(),
-		Card:    core.SessionCard(tx, leaseID, cmd.GetCard()),
+		Card:    core.HolderCard(tx, leaseID, cmd.GetCard()),
 
 		TimeLimitMs: cmd.GetTimeLimitMs(),
 	}

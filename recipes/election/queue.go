@@ -68,7 +68,7 @@ func beginTerm(tx core.Tx, name string, e *storagev1.ElectionRecord, c *candidat
 	e.LeaseId = c.Waiter.LeaseId
 	e.Term = int64(tx.NextRevision())
 	e.Value = c.Waiter.Value
-	e.Card = core.Stamped(tx, c.Waiter.Card)
+	e.Card = core.GrantedCard(tx, c.Waiter.Card)
 	e.Priority = c.Priority
 	e.Ticket = c.Ticket
 	e.ChangedRevision = e.Term
@@ -82,6 +82,7 @@ func endTerm(tx core.Tx, name string, e *storagev1.ElectionRecord, next *candida
 	e.ChangedRevision = int64(tx.NextRevision())
 	core.StopLimit(tx, e.TimeLimit, timerTermLimit, core.NameColumn(name))
 	e.TimeLimit = nil
+	core.EmitEnd(tx, termRecord(name, e), "resigned")
 	core.Disown(tx, e.LeaseId, ownedTerm, core.NameColumn(name))
 	core.RetireTicket(tx, e.Ticket)
 	e.LeaseId, e.Term, e.Value, e.Card, e.Priority, e.Ticket = 0, 0, nil, nil, 0, 0

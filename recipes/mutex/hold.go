@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
-	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
 	storagev1 "github.com/conclavehq/conclave/proto/gen/conclave/storage/v1"
 	"github.com/conclavehq/conclave/recipes/core"
 )
@@ -19,7 +18,7 @@ func holdMutex(tx core.Tx, name string, m *storagev1.MutexRecord, waiter *storag
 	m.LeaseId = waiter.LeaseId
 	m.Token = int64(tx.NextRevision())
 	m.Count = 1
-	m.Card = core.Stamped(tx, waiter.Card)
+	m.Card = core.GrantedCard(tx, waiter.Card)
 	m.LockDelayMs = waiter.LockDelayMs
 	m.Ticket = ticket
 	m.Ask = waiter.Ask
@@ -31,7 +30,7 @@ func holdMutex(tx core.Tx, name string, m *storagev1.MutexRecord, waiter *storag
 func freeHold(tx core.Tx, name string, m *storagev1.MutexRecord, clean bool) {
 	delay := m.LockDelayMs
 	tx.NextRevision()
-	emitEnded(tx, &queryv1.EndedHold{Name: name, Token: m.Token, LeaseId: m.LeaseId, Card: m.Card, Contended: m.Waiting > 0})
+	core.EmitEnd(tx, holdRecord(name, m), "released")
 	core.Disown(tx, m.LeaseId, ownedMutex, core.NameColumn(name))
 	core.RetireTicket(tx, m.Ticket)
 	stopLimit(tx, m.TimeLimit, name, 0)
@@ -101,7 +100,7 @@ func takeShare(tx core.Tx, part *logv1.LockPart, m *storagev1.MutexRecord, w *st
 		LeaseId:     w.LeaseId,
 		Token:       int64(tx.NextRevision()),
 		Units:       part.GetUnits(),
-		Card:        core.Stamped(tx, w.Card),
+		Card:        core.GrantedCard(tx, w.Card),
 		LockDelayMs: w.LockDelayMs,
 		Ticket:      ticket,
 		Ask:         w.Ask,
@@ -126,7 +125,7 @@ func addShare(tx core.Tx, name string, m *storagev1.MutexRecord, slot uint32, sh
 // cleanly and has a lock-delay, its units and its slot stay taken for that time.
 func freeShare(tx core.Tx, name string, m *storagev1.MutexRecord, slot uint32, share *storagev1.MutexShareRecord, clean bool) {
 	tx.NextRevision()
-	emitEnded(tx, &queryv1.EndedHold{Name: name, Token: share.Token, Slot: slot, LeaseId: share.LeaseId, Card: share.Card, Contended: m.Waiting > 0})
+	core.EmitEnd(tx, shareRecord(name, slot, share), "released")
 	core.Disown(tx, share.LeaseId, ownedShare, askColumns(name, share.Ask, int64(slot)))
 	core.RetireTicket(tx, share.Ticket)
 	stopLimit(tx, share.TimeLimit, name, slot)
@@ -169,12 +168,13 @@ func removeShare(tx core.Tx, name string, m *storagev1.MutexRecord, slot uint32,
 // have shared it, and left, since the share was granted.
 func makeExclusive(tx core.Tx, name string, m *storagev1.MutexRecord, slot uint32, share *storagev1.MutexShareRecord, ticket int64) {
 	upgradable := m.Upgradable == slot+1
+	core.EmitEnd(tx, shareRecord(name, slot, share), "upgraded")
 	core.Disown(tx, share.LeaseId, ownedShare, askColumns(name, share.Ask, int64(slot)))
 	removeShare(tx, name, m, slot, share.Units)
 	core.RetireTicket(tx, share.Ticket)
 	stopDelay(tx, name, m) // it may be reserved for a request that waits for others, too
 	holdMutex(tx, name, m, &storagev1.MutexWaiterRecord{
-		LeaseId: share.LeaseId, Card: share.Card, LockDelayMs: share.LockDelayMs, Ask: share.Ask,
+		LeaseId: share.LeaseId, Card: core.Stamped(tx, share.Card), LockDelayMs: share.LockDelayMs, Ask: share.Ask,
 	}, ticket)
 	m.TimeLimit = moveLimit(tx, share.TimeLimit, name, slot, 0)
 	if upgradable {

@@ -36,7 +36,7 @@ func AcquireMutex(tx core.Tx, cmd *logv1.AcquireMutex) (*logv1.AcquireMutexResul
 
 	waiter := &storagev1.MutexWaiterRecord{
 		LeaseId:     leaseID,
-		Card:        core.SessionCard(tx, leaseID, cmd.GetCard()),
+		Card:        core.HolderCard(tx, leaseID, cmd.GetCard()),
 		LockDelayMs: cmd.GetLockDelayMs(),
 		Separate:    cmd.GetSeparate(),
 		TimeLimitMs: cmd.GetTimeLimitMs(),
@@ -90,7 +90,7 @@ func AcquireLocks(tx core.Tx, cmd *logv1.AcquireLocks) (*logv1.AcquireLocksResul
 	}
 	w := &storagev1.MutexWaiterRecord{
 		LeaseId:     cmd.GetLeaseId(),
-		Card:        core.SessionCard(tx, cmd.GetLeaseId(), cmd.GetCard()),
+		Card:        core.HolderCard(tx, cmd.GetLeaseId(), cmd.GetCard()),
 		LockDelayMs: cmd.GetLockDelayMs(),
 		Parts:       cmd.GetParts(),
 		Ask:         cmd.GetAsk(),

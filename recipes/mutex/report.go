@@ -98,12 +98,6 @@ func emitHold(tx core.Tx, name string, hold *queryv1.MutexHold) {
 	tx.Emit(&queryv1.Event{Body: &queryv1.Event_Mutex{Mutex: &queryv1.MutexEvent{Name: name, Hold: hold}}})
 }
 
-// emitEnded emits the end of a hold.
-func emitEnded(tx core.Tx, hold *queryv1.EndedHold) {
-	hold.EndedMs = tx.WallMS()
-	tx.Emit(&queryv1.Event{Body: &queryv1.Event_HoldEnded{HoldEnded: hold}})
-}
-
 // emitLostMutex notifies a holder that it has lost its hold.
 func emitLostMutex(tx core.Tx, name string, hold *queryv1.MutexHold, cause, reason, actor string) {
 	core.EmitLost(tx, &queryv1.LostEvent{

@@ -23,6 +23,8 @@ type groupMember struct {
 type givenPartition struct {
 	number uint32
 	token  int64
+	// sinceMs is the time of the assignment, or 0.
+	sinceMs int64
 }
 
 // surplus returns how many partitions a member has beyond its quota. Those partitions have its highest numbers.
@@ -122,8 +124,12 @@ func (m *groupMember) give(tx core.Tx, g *group, quota int64, partitions []uint3
 	if changed || quota != before {
 		core.Save(tx, g.memberKey(tx, m.leaseID), &m.GroupMemberRecord)
 	}
+	assigned := &storagev1.PartitionRecord{LeaseId: m.leaseID, Token: m.GetChangedRevision()}
+	if core.Since(tx, core.Format18) {
+		assigned.SinceMs = tx.WallMS()
+	}
 	for _, number := range partitions {
-		core.Save(tx, partitionKey(tx, g.name, number), &storagev1.PartitionRecord{LeaseId: m.leaseID, Token: m.GetChangedRevision()})
+		core.Save(tx, partitionKey(tx, g.name, number), assigned)
 	}
 }
 
@@ -175,7 +181,7 @@ func (g *group) read(r core.Reader) (members []*groupMember, free []uint32) {
 	owned := make([]bool, g.GetOf())
 	g.scanPartitions(r, 0, maxPartitions-1, func(number uint32, rec *storagev1.PartitionRecord) {
 		if m := byLease[rec.GetLeaseId()]; m != nil && m.owns(rec) {
-			m.has, owned[number] = append(m.has, givenPartition{number, rec.GetToken()}), true
+			m.has, owned[number] = append(m.has, givenPartition{number, rec.GetToken(), rec.GetSinceMs()}), true
 		}
 	})
 	for number, is := range owned {
@@ -200,7 +206,7 @@ func (g *group) readMember(r core.Reader, leaseID int64) *groupMember {
 	for _, span := range spans {
 		g.scanPartitions(r, span.GetFirst(), span.GetLast(), func(number uint32, rec *storagev1.PartitionRecord) {
 			if m.owns(rec) {
-				m.has = append(m.has, givenPartition{number, rec.GetToken()})
+				m.has = append(m.has, givenPartition{number, rec.GetToken(), rec.GetSinceMs()})
 			}
 		})
 	}
@@ -217,7 +223,7 @@ func (m *groupMember) owns(rec *storagev1.PartitionRecord) bool {
 func (g *group) scanPartitions(r core.Reader, first, last uint32, visit func(uint32, *storagev1.PartitionRecord)) {
 	var rec storagev1.PartitionRecord
 	r.Scan(partitionKey(r, g.name, first), partitionKey(r, g.name, last+1), func(key, value []byte) bool {
-		rec.LeaseId, rec.Token = 0, 0
+		rec.LeaseId, rec.Token, rec.SinceMs = 0, 0, 0
 		core.Decode(key, value, &rec)
 		visit(binary.BigEndian.Uint32(key[len(key)-4:]), &rec)
 		return true

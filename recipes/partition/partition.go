@@ -51,7 +51,7 @@ func JoinGroup(tx core.Tx, cmd *logv1.JoinGroup) (*logv1.JoinGroupResult, *logv1
 	}
 	ticket := int64(tx.NextRevision())
 	core.Save(tx, g.memberKey(tx, leaseID), &storagev1.GroupMemberRecord{
-		Ticket: ticket, ChangedRevision: ticket, Weight: weight, Card: core.SessionCard(tx, leaseID, cmd.GetCard()),
+		Ticket: ticket, ChangedRevision: ticket, Weight: weight, Card: core.HolderCard(tx, leaseID, cmd.GetCard()),
 		Value: cmd.GetValue(), Rank: rankOf(tx, name, leaseID),
 	})
 	if core.Since(tx, core.Format18) {
@@ -86,6 +86,7 @@ func LeaveGroup(tx core.Tx, cmd *logv1.LeaveGroup) (*logv1.LeaveGroupResult, *lo
 		}
 		return nil, refusal
 	}
+	g.emitEnds(tx, cmd.GetLeaseId(), &queryv1.LostEvent{Cause: "left"})
 	g.dismiss(tx, cmd.GetLeaseId())
 	return &logv1.LeaveGroupResult{}, nil
 }
@@ -97,6 +98,7 @@ func YieldPartitions(tx core.Tx, cmd *logv1.YieldPartitions) (*logv1.YieldPartit
 	if refusal != nil {
 		return nil, refusal
 	}
+	var yielded []givenPartition
 	for _, p := range cmd.GetPartitions() {
 		for i := int64(p.GetFirst()); i <= int64(p.GetLast()); i++ {
 			var rec storagev1.PartitionRecord
@@ -105,6 +107,7 @@ func YieldPartitions(tx core.Tx, cmd *logv1.YieldPartitions) (*logv1.YieldPartit
 				return nil, core.Refuse(logv1.Reason_REASON_STALE_TOKEN, "the session does not have partition %d with token %d", i, p.GetToken())
 			}
 			tx.Delete(key)
+			yielded = append(yielded, givenPartition{uint32(i), rec.GetToken(), rec.GetSinceMs()})
 		}
 	}
 	if m := g.member(tx, cmd.GetLeaseId()); cmd.GetLeaving() && !m.GetLeaving() {
@@ -112,6 +115,7 @@ func YieldPartitions(tx core.Tx, cmd *logv1.YieldPartitions) (*logv1.YieldPartit
 		core.Save(tx, g.memberKey(tx, cmd.GetLeaseId()), m)
 	}
 	g.emitOwners(tx)
+	g.assignments(cmd.GetLeaseId(), g.record(tx, cmd.GetLeaseId()).GetCard(), yielded, func(record *logv1.HistoryRecord) { core.EmitEnd(tx, record, "yielded") })
 	g.reassign(tx)
 	return &logv1.YieldPartitionsResult{}, nil
 }
@@ -134,6 +138,7 @@ func BreakMembership(tx core.Tx, cmd *logv1.BreakMembership) (*logv1.BreakMember
 	emitShare(tx, &queryv1.LostEvent{
 		Name: g.name, LeaseId: cmd.GetLeaseId(), Token: m.GetChangedRevision(), Cause: "broken", Reason: cmd.GetReason(), Actor: cmd.GetActor(),
 	})
+	g.emitEnds(tx, cmd.GetLeaseId(), &queryv1.LostEvent{Cause: "broken", Reason: cmd.GetReason(), Actor: cmd.GetActor(), User: tx.Caller().Name})
 	if !core.AwaitsRelease(tx, cmd.GetLeaseId(), cmd.GetNow()) {
 		g.dismiss(tx, cmd.GetLeaseId())
 		return &logv1.BreakMembershipResult{}, nil
@@ -156,6 +161,7 @@ func loseMembership(tx core.Tx, p core.OwnedItem, end core.SessionEnd) {
 	if m := g.member(tx, end.LeaseID); m != nil && core.Since(tx, core.Format18) {
 		emitShare(tx, &queryv1.LostEvent{Name: g.name, LeaseId: end.LeaseID, Token: m.GetChangedRevision(), Cause: end.Cause, Reason: end.Reason()})
 	}
+	g.emitEnds(tx, end.LeaseID, &queryv1.LostEvent{Cause: end.Cause, Reason: end.Reason()})
 	g.remove(tx, end.LeaseID)
 	if !g.postpone(tx) {
 		core.SetTimer(tx, tx.Clock(), timerSettle, core.NameColumn(p.Name))

@@ -87,11 +87,11 @@ func yieldsSurplus(r core.Reader, cmd *logv1.YieldPartitions) bool {
 	}
 	asked := make(map[givenPartition]bool)
 	for _, p := range m.has[int64(len(m.has))-m.surplus():] {
-		asked[p] = true
+		asked[givenPartition{number: p.number, token: p.token}] = true
 	}
 	for _, p := range cmd.GetPartitions() {
 		for number := p.GetFirst(); number <= p.GetLast(); number++ {
-			given := givenPartition{number, p.GetToken()}
+			given := givenPartition{number: number, token: p.GetToken()}
 			if !asked[given] {
 				return false
 			}

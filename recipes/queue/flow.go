@@ -46,9 +46,16 @@ func PauseQueue(tx core.Tx, cmd *logv1.PauseQueue) (*logv1.PauseQueueResult, *lo
 	}
 	tx.NextRevision()
 	q := open(tx, cmd.GetQueue())
+	if cmd.GetUnlessPaused() && paused(tx, &q.rec) {
+		return nil, otherPause()
+	}
 	q.pause(cmd.GetReason(), cmd.GetForMs())
 	q.close()
 	return &logv1.PauseQueueResult{}, nil
+}
+
+func otherPause() *logv1.Refusal {
+	return core.Refuse(logv1.Reason_REASON_WRONG_STATE, "somebody else has paused the queue meanwhile")
 }
 
 // pause replaces the queue's pause. It has no end unless ms is positive.
@@ -92,6 +99,9 @@ func ResumeQueue(tx core.Tx, cmd *logv1.ResumeQueue) (*logv1.ResumeQueueResult, 
 	}
 	if !paused(tx, &q.rec) {
 		return &logv1.ResumeQueueResult{}, nil
+	}
+	if only := cmd.GetOnly(); only != nil && (only.GetSinceMs() != q.rec.Pause.GetSinceMs() || only.GetReason() != q.rec.Pause.GetReason()) {
+		return nil, otherPause()
 	}
 	q.endPause()
 	q.unblock()

@@ -212,6 +212,7 @@ func queueStats(r core.Reader, queue string, rec *storagev1.QueueRecord) *queryv
 		ExpiredTotal:   rec.GetExpiredTotal(),
 		LastJobId:      rec.GetLastJobId(),
 		Policy:         rec.GetPolicy(),
+		PausedLanes:    rec.GetPausedLanes(),
 	}
 	if rec.Ready > rec.LanedReady {
 		stats.OldestReadyMs = oldestReady(r, keys.JobReady, queue)

@@ -49,6 +49,9 @@ func RegisterInstance(tx core.Tx, cmd *logv1.RegisterInstance) (*logv1.RegisterI
 	}
 
 	revision, drained := int64(tx.NextRevision()), drainedByAdmin(tx, rec)
+	if found {
+		emitEnd(tx, in.GetService(), in.GetId(), rec, "registered again", "", false)
+	}
 	rec = &storagev1.InstanceRecord{
 		Address:        in.GetAddress(),
 		Metadata:       in.GetMetadata(),
@@ -56,7 +59,7 @@ func RegisterInstance(tx core.Tx, cmd *logv1.RegisterInstance) (*logv1.RegisterI
 		Zone:           in.GetZone(),
 		Status:         in.GetStatus(),
 		LeaseId:        in.GetLeaseId(),
-		Card:           core.SessionCard(tx, in.GetLeaseId(), in.GetCard()),
+		Card:           core.HolderCard(tx, in.GetLeaseId(), in.GetCard()),
 		CreateRevision: rec.GetCreateRevision(),
 		ModRevision:    revision,
 	}
@@ -68,6 +71,9 @@ func RegisterInstance(tx core.Tx, cmd *logv1.RegisterInstance) (*logv1.RegisterI
 	}
 	if drained {
 		rec.Status, rec.AdminDrain = logv1.InstanceStatus_INSTANCE_STATUS_DRAINING, true
+	}
+	if rec.Status != logv1.InstanceStatus_INSTANCE_STATUS_SERVING {
+		emitStatus(tx, in.GetService(), in.GetId(), rec, false)
 	}
 	core.Own(tx, rec.LeaseId, ownedInstance, instanceColumns(in.GetService(), in.GetId()))
 	return &logv1.RegisterInstanceResult{Instance: saveInstance(tx, in.GetService(), in.GetId(), rec)}, nil
@@ -112,6 +118,9 @@ func UpdateInstance(tx core.Tx, cmd *logv1.UpdateInstance) (*logv1.UpdateInstanc
 		return &logv1.UpdateInstanceResult{Instance: instanceInfo(cmd.GetService(), cmd.GetId(), rec)}, nil
 	}
 	rec.ModRevision = int64(tx.NextRevision())
+	if rec.Status != before.Status {
+		emitStatus(tx, cmd.GetService(), cmd.GetId(), rec, cmd.GetLeaseId() == 0)
+	}
 	return &logv1.UpdateInstanceResult{Instance: saveInstance(tx, cmd.GetService(), cmd.GetId(), rec)}, nil
 }
 
@@ -163,6 +172,7 @@ func DeregisterInstance(tx core.Tx, cmd *logv1.DeregisterInstance) (*logv1.Dereg
 	}
 	core.Disown(tx, rec.GetLeaseId(), ownedInstance, instanceColumns(cmd.GetService(), cmd.GetId()))
 	removeInstance(tx, cmd.GetService(), cmd.GetId(), rec, instanceDeregistered, 0)
+	emitEnd(tx, cmd.GetService(), cmd.GetId(), rec, instanceDeregistered, "", cmd.GetLeaseId() == 0)
 	return &logv1.DeregisterInstanceResult{}, nil
 }
 
@@ -178,6 +188,7 @@ func loseInstance(tx core.Tx, p core.OwnedItem, end core.SessionEnd) {
 		expiredMs = tx.WallMS()
 	}
 	removeInstance(tx, p.Name, p.ID, rec, end.Cause, expiredMs)
+	emitEnd(tx, p.Name, p.ID, rec, end.Cause, end.Reason(), false)
 }
 
 // mayStillServe reports whether a usable instance may only have lost its path to the cluster. A closed

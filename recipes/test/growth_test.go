@@ -49,7 +49,7 @@ func crowd(t *testing.T, size int) *tally {
 			"add-counter name=c# delta=1",
 			"await-counter name=x lease=# at-least=1000 wait=forever",
 			"enter-barrier name=x parties=1000 lease=# wait=forever",
-			"join-group name=x of=1000 weight=1 lease=#",
+			"join-group name=x of=$partitions weight=1 lease=#",
 			"set-rate name=r# rate='tokens:1 period_ms:1000 burst:1'",
 			"take-rate name=x tokens=1 max-wait=80000h rate='tokens:1 period_ms:1000000000 burst:1'",
 			`put-schedule name=s# schedule='cron:"c" job{queue:"x"}' due=10s`,
@@ -57,7 +57,7 @@ func crowd(t *testing.T, size int) *tally {
 			"add-role name=r#",
 			"add-user name=u# roles=x password-hash=h",
 		} {
-			s.must("%s", strings.ReplaceAll(line, "#", strconv.Itoa(id)))
+			s.must("%s", sized(strings.ReplaceAll(line, "#", strconv.Itoa(id)), size))
 		}
 	}
 	s.expire(1000)
@@ -166,7 +166,7 @@ var commandRows = []string{
 	"pause-schedule name=s100 paused=true",
 	"run-schedule name=s100",
 	withSchedule + "fire-schedule name=s version=$rev due=10s next=20s times=10s",
-	"join-group name=x of=1000 weight=1 lease=2",
+	"join-group name=x of=$partitions weight=1 lease=2",
 	"leave-group name=x lease=110",
 	"yield-partitions name=x lease=100 partitions='token:$rev'",
 	"break-membership name=x lease=110",
@@ -222,6 +222,12 @@ var elsewhere = []string{
 	"timerCleanup", // TestExpiryIsBounded
 }
 
+// sized gives a group as many partitions that each member has the same number in every crowd. The journal records those
+// of a member that leaves.
+func sized(line string, size int) string {
+	return strings.ReplaceAll(line, "$partitions", strconv.Itoa(6*size))
+}
+
 // run runs the commands of a row. An expire-timers comes two days after the previous command.
 func (s *tally) run(row string) {
 	s.Helper()
@@ -238,7 +244,7 @@ func growthCosts(t *testing.T, size int, timerKinds map[string]byte) map[string]
 	s, costs := crowd(t, size), map[string]int{}
 	stored := len(s.done)
 	for _, name := range slices.Sorted(maps.Keys(timerRows)) {
-		s.run(timerRows[name])
+		s.run(sized(timerRows[name], size))
 		if !slices.ContainsFunc(slices.Concat(s.state.Records(1, keys.Timer), s.state.Records(1, keys.ColdTimer)), func(timer model.Record) bool {
 			return timer.Key[keys.HeaderLen+8] == timerKinds[name]
 		}) {
@@ -249,7 +255,7 @@ func growthCosts(t *testing.T, size int, timerKinds map[string]byte) map[string]
 		s.undo(stored)
 	}
 	for _, row := range commandRows {
-		s.run(row)
+		s.run(sized(row, size))
 		lines := strings.Split(row, "; ")
 		costs[snake(strings.Fields(lines[len(lines)-1])[0])] = s.touched
 		s.undo(stored)

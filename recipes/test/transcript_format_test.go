@@ -54,6 +54,9 @@ func formatEvents(events []*queryv1.Event) string {
 		if event.GetGroup() != nil {
 			continue // the walk in partition_test.go checks them
 		}
+		if event.GetHistory() != nil {
+			continue // the walks and TestEveryEndIsRecorded check them
+		}
 		name, body := bodyOf(event)
 		fmt.Fprintf(&out, "  event %s: %s\n", name, formatInline(body))
 	}

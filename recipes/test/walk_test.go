@@ -157,7 +157,9 @@ func (w *walker) step(cmd *logv1.Command) {
 func (w *walker) apply(cmd *logv1.Command) *logv1.Result {
 	w.Helper()
 	before := w.state.Reader(walkNamespace).Revision()
+	held := present(w.state, "a", "b", "c", "d")
 	result, events := w.state.Apply(cmd, w.clock, int64(w.clock))
+	checkEnds(w.T, cmd, held, present(w.state, "a", "b", "c", "d"), events)
 	after := core.Revision(result.GetRevision())
 	if !result.GetReplayed() && (after < before || after > before+1) {
 		w.Fatalf("%v took the revision from %d to %d", cmd, before, after)

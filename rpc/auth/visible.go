@@ -59,7 +59,7 @@ func (u *user) sees(namespace uint32, thing logv1.Thing) *queryv1.Visible {
 // personal reports whether an answer depends on the caller, because it tells of sessions or of
 // other names than the one that was asked about.
 func personal(q *queryv1.Query) bool {
-	return q.GetGetLease() != nil || q.GetListLeases() != nil || q.GetListPossessions() != nil ||
+	return q.GetGetLease() != nil || q.GetListLeases() != nil || q.GetListPossessions() != nil || q.GetGetHistory() != nil ||
 		q.GetGetMutex() != nil || q.GetGetWaitGraph().GetName() != ""
 }
 
@@ -126,6 +126,12 @@ var owned = []logv1.Thing{
 func (u *user) restrict(q *queryv1.Query) {
 	if thing, visible := listed(q); visible != nil {
 		*visible = u.sees(q.GetNamespaceId(), thing)
+	}
+	if history := q.GetGetHistory(); history != nil && !u.root {
+		history.Visible = make(map[int32]*queryv1.Visible)
+		for _, thing := range owned {
+			history.Visible[int32(thing)] = u.sees(q.GetNamespaceId(), thing)
+		}
 	}
 	if list := q.GetListPossessions(); list != nil && !u.root {
 		list.Viewer, list.Visible = u.GetId(), make(map[int32]*queryv1.Visible)

@@ -8,11 +8,14 @@ import (
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
 )
 
-// A hold with waiters is stuck once it has lasted stuckFactor times as long as the median of the
-// recent ones, twice as long as the longest that was released, and minStuck.
+// A hold with waiters is stuck once it has lasted stuckFactor times as long as the mean of those that were released
+// within recentHolds, twice as long as the longest of them, and minStuck. Without any, it must have been waited
+// for during firstStuck.
 const (
 	stuckFactor = 10
 	minStuck    = 10 * time.Second
+	firstStuck  = 10 * time.Minute
+	recentHolds = 50 * time.Hour
 )
 
 // Graph is a wait-for graph of mutexes. An edge means that a holder of one waits for another.
@@ -31,7 +34,7 @@ type Lock struct {
 	WaitedSinceMs int64
 	// Blocked counts its waiters, and those of the mutexes that wait for it, directly or not.
 	Blocked int64
-	// Usual is the median of its recent holds. It is only set if HasUsual is.
+	// Usual is the mean of its recent holds. It is only set if HasUsual is.
 	Usual    time.Duration
 	HasUsual bool
 	Stuck    bool
@@ -51,10 +54,22 @@ func (r *Reader) Graph(name string, now time.Time) *Graph {
 	answer := r.Ask(&queryv1.Query{Body: &queryv1.Query_GetWaitGraph{GetWaitGraph: &queryv1.GetWaitGraph{Name: name}}})
 	g := newGraph(answer.GetGetWaitGraph())
 	g.Revision = answer.GetRevision()
+	recent := &queryv1.GetHistory{Form: queryv1.GetHistory_FORM_TOTALS, Things: []logv1.Thing{logv1.Thing_THING_MUTEX}, SinceMs: now.Add(-recentHolds).UnixMilli()}
 	for _, l := range g.Locks {
 		if l.GetWaiting() > 0 {
-			holds := r.Ask(&queryv1.Query{Body: &queryv1.Query_ListHolds{ListHolds: &queryv1.ListHolds{Name: l.GetName()}}})
-			l.judge(holds.GetListHolds().GetHolds(), now)
+			recent.Names, recent.Limit = append(recent.Names, l.GetName()), recent.Limit+1
+		}
+	}
+	if len(recent.Names) == 0 {
+		return g
+	}
+	tallies := make(map[string]*logv1.HistoryTally)
+	for _, total := range r.HistoryIfKnown(recent).GetRecords() {
+		tallies[total.GetName()] = total.GetTally()
+	}
+	for _, l := range g.Locks {
+		if l.GetWaiting() > 0 {
+			l.judge(tallies[l.GetName()], now)
 		}
 	}
 	return g
@@ -156,21 +171,13 @@ func Cycles(from ...*Lock) (cycles [][]*Lock) {
 	return cycles
 }
 
-// judge compares the current hold with recent ones. A long hold alone is no fault, so a lock without
-// recorded holds is never stuck.
-func (l *Lock) judge(holds []*queryv1.EndedHold, now time.Time) {
-	if len(holds) == 0 {
-		return
+// judge compares the current hold with recent ones, which may be nil.
+func (l *Lock) judge(recent *logv1.HistoryTally, now time.Time) {
+	held := since(l.GetHold().GetCard().GetSinceMs(), now)
+	stuck := min(held, since(l.WaitedSinceMs, now)) > firstStuck
+	if released := recent.GetCount() - recent.GetLost(); released > 0 {
+		l.Usual, l.HasUsual = time.Duration(recent.GetHeldMs()/released)*time.Millisecond, true
+		stuck = held > max(stuckFactor*l.Usual, 2*time.Duration(recent.GetLongestHoldMs())*time.Millisecond, minStuck)
 	}
-	var durations []time.Duration
-	var longest time.Duration
-	for _, hold := range holds {
-		took := since(hold.GetCard().GetSinceMs(), time.UnixMilli(hold.GetEndedMs()))
-		if durations = append(durations, took); hold.GetCause() == "" {
-			longest = max(longest, took)
-		}
-	}
-	slices.Sort(durations)
-	l.Usual, l.HasUsual = durations[(len(durations)-1)/2], true
-	l.Stuck = l.GetHold().GetLeaseId() != 0 && since(l.GetHold().GetCard().GetSinceMs(), now) > max(stuckFactor*l.Usual, 2*longest, minStuck)
+	l.Stuck = stuck && l.GetHold().GetLeaseId() != 0
 }

@@ -66,21 +66,23 @@ func TestOnlyAnUnusualHoldIsStuck(t *testing.T) {
 		recent []time.Duration // negative: broken
 		stuck  bool
 	}{
-		{time.Hour, nil, false},
+		{9 * time.Minute, nil, false},
+		{11 * time.Minute, nil, true},
 		{9 * time.Second, []time.Duration{time.Millisecond}, false},
 		{11 * time.Second, []time.Duration{time.Millisecond}, true},
 		{9 * time.Minute, []time.Duration{time.Minute}, false},
 		{time.Minute, []time.Duration{time.Second, time.Second, time.Minute}, false},
 		{time.Minute, []time.Duration{time.Second, -time.Hour}, true},
 	} {
-		var holds []*queryv1.EndedHold
+		holds := &logv1.HistoryTally{Count: int64(len(c.recent))}
 		for _, d := range c.recent {
-			hold := &queryv1.EndedHold{Card: &logv1.Card{SinceMs: 1}, EndedMs: 1 + d.Abs().Milliseconds()}
-			if holds = append(holds, hold); d < 0 {
-				hold.Cause = "broken"
+			if d < 0 {
+				holds.Lost++
+			} else {
+				holds.HeldMs, holds.LongestHoldMs = holds.HeldMs+d.Milliseconds(), max(holds.LongestHoldMs, d.Milliseconds())
 			}
 		}
-		l := &Lock{MutexInfo: &queryv1.MutexInfo{Hold: &queryv1.MutexHold{LeaseId: 1, Card: &logv1.Card{SinceMs: now.Add(-c.held).UnixMilli()}}}}
+		l := &Lock{WaitedSinceMs: 1, MutexInfo: &queryv1.MutexInfo{Hold: &queryv1.MutexHold{LeaseId: 1, Card: &logv1.Card{SinceMs: now.Add(-c.held).UnixMilli()}}}}
 		if l.judge(holds, now); l.Stuck != c.stuck {
 			t.Errorf("held for %v after %v: stuck is %v", c.held, c.recent, l.Stuck)
 		}

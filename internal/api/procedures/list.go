@@ -59,6 +59,8 @@ var (
 	GetOverview        = Procedure[*conclavev1.GetOverviewRequest, *conclavev1.GetOverviewResponse]{conclavev1.Procedure_PROCEDURE_INSPECT_GET_OVERVIEW, conclavev1connect.InspectServiceGetOverviewProcedure}
 	SearchResources    = Procedure[*conclavev1.SearchResourcesRequest, *conclavev1.SearchResourcesResponse]{conclavev1.Procedure_PROCEDURE_INSPECT_SEARCH_RESOURCES, conclavev1connect.InspectServiceSearchResourcesProcedure}
 	Explain            = Procedure[*conclavev1.ExplainRequest, *conclavev1.ExplainResponse]{conclavev1.Procedure_PROCEDURE_INSPECT_EXPLAIN, conclavev1connect.InspectServiceExplainProcedure}
+	GetHistory         = Procedure[*conclavev1.GetHistoryRequest, *conclavev1.GetHistoryResponse]{conclavev1.Procedure_PROCEDURE_INSPECT_GET_HISTORY, conclavev1connect.InspectServiceGetHistoryProcedure}
+	ListContendedLocks = Procedure[*conclavev1.ListContendedLocksRequest, *conclavev1.ListContendedLocksResponse]{conclavev1.Procedure_PROCEDURE_INSPECT_LIST_CONTENDED_LOCKS, conclavev1connect.InspectServiceListContendedLocksProcedure}
 	ListHolds          = Procedure[*conclavev1.ListHoldsRequest, *conclavev1.ListHoldsResponse]{conclavev1.Procedure_PROCEDURE_INSPECT_LIST_HOLDS, conclavev1connect.InspectServiceListHoldsProcedure}
 	ListPossessions    = Procedure[*conclavev1.ListPossessionsRequest, *conclavev1.ListPossessionsResponse]{conclavev1.Procedure_PROCEDURE_INSPECT_LIST_POSSESSIONS, conclavev1connect.InspectServiceListPossessionsProcedure}
 	GetSeries          = Procedure[*conclavev1.GetSeriesRequest, *conclavev1.GetSeriesResponse]{conclavev1.Procedure_PROCEDURE_INSPECT_GET_SERIES, conclavev1connect.InspectServiceGetSeriesProcedure}

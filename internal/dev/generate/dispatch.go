@@ -64,7 +64,7 @@ type field struct{ Name, Rule string }
 
 // replica has the bodies that the state machine answers itself.
 var replica = map[protoreflect.Name]bool{"claim_epoch": true, "drop_namespace": true, "restore_namespace": true, "compute_hash": true,
-	"get_status": true, "list_keys": true, "get_key_history": true, "list_holds": true, "get_usage": true, "diff_keys": true}
+	"get_status": true, "list_keys": true, "get_key_history": true, "get_history": true, "get_usage": true, "diff_keys": true}
 
 // rules has the rules that are not named after their field.
 var rules = map[protoreflect.Name]string{"range": "GetRange"}

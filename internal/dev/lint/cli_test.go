@@ -19,6 +19,7 @@ var cliGroups = map[string][]string{
 	"kv": nil, "mutex": nil, "outbox": nil, "partition": nil, "rate": nil, "registry": nil,
 
 	"barrier":  {"counter"}, // a gate is a counter
+	"history":  {"mutex"},   // it completes their names
 	"queue":    {"jobfile"},
 	"server":   {"etcdimport/conversion", "profiles"},
 	"snapshot": {"etcdimport/conversion", "etcdimport/etcddata", "etcdimport/etcdsource", "etcdimport/migrate"},

@@ -46,6 +46,7 @@ type Explainer struct {
 func (e *Explainer) Explain(req *conclavev1.ExplainRequest) (*conclavev1.ExplainResponse, error) {
 	// The response may be kept, and the request of a pipeline shares the memory of others.
 	e.name, e.out = strings.Clone(req.GetName()), &conclavev1.ExplainResponse{ReadAt: timestamppb.New(e.Now)}
+	e.lastChange(req.GetKind(), req.GetPart())
 	if req.GetPart() != "" {
 		return e.out, e.part(req.GetKind(), strings.Clone(req.GetPart()))
 	}

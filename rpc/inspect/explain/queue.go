@@ -107,7 +107,7 @@ func (e *Explainer) longestClaim(s *queryv1.QueueStats) {
 func (e *Explainer) part(kind conclavev1.ResourceKind, id string) error {
 	named := kind == conclavev1.ResourceKind_RESOURCE_KIND_SERVICE
 	if named || kind != conclavev1.ResourceKind_RESOURCE_KIND_QUEUE && e.reads(logv1.Thing_THING_SERVICE, e.name) {
-		if e.oneInstance(id) || named {
+		if _, err := strconv.ParseUint(id, 10, 64); e.oneInstance(id) || named || err != nil && e.out.LastChange != nil {
 			return nil
 		}
 	}

@@ -5,7 +5,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/conclavehq/conclave/internal/api/leases"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
@@ -16,7 +15,6 @@ import (
 
 func (e *Explainer) mutex() {
 	g := e.Reader.Graph(e.name, e.Now)
-	defer e.lastHolder()
 	if len(g.Locks) == 0 {
 		return
 	}
@@ -40,15 +38,6 @@ func (e *Explainer) mutex() {
 	}
 	if m.GetHold() != nil {
 		e.say(0, "to force its release: {}", sentence.Command("mutex break", "--reason TEXT", e.name))
-	}
-}
-
-// lastHolder reports it if a disconnect ended the mutex's latest finished hold.
-func (e *Explainer) lastHolder() {
-	holds := e.ask(&queryv1.Query{Body: &queryv1.Query_ListHolds{ListHolds: &queryv1.ListHolds{Name: e.name}}}).GetListHolds().GetHolds()
-	if len(holds) > 0 && holds[0].GetCause() == "session expired" && holds[0].GetReason() == leases.Disconnected {
-		e.say(0, "{} lost mutex {} at {}, because its session was disconnected",
-			holds[0].GetCard(), translate.ResourceRef(logv1.Thing_THING_MUTEX, e.name), sentence.Time(holds[0].GetEndedMs()))
 	}
 }
 

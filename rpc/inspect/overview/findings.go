@@ -25,8 +25,11 @@ const (
 	cycleAfter = 10 * time.Second
 	// unyieldedAfter is how long a member may take to yield partitions.
 	unyieldedAfter = time.Minute
-	// missedFor is how long a missed run is reported.
+	// missedFor is how long a missed run is reported, and an election, a service or a group that has vanished.
 	missedFor = time.Hour
+	// establishedAfter is how long its last term or instance must have lasted for that. maxVanished limits their number.
+	establishedAfter = 5 * time.Second
+	maxVanished      = 1000
 	// sampledDeadJobs is how many dead jobs are read for the most frequent error.
 	sampledDeadJobs = 200
 )
@@ -41,13 +44,13 @@ type finding struct {
 type finder struct {
 	*Scan
 	found top[finding]
-	// vanished has the elections, services and groups that had no session at the last sample, and were not
-	// found since.
-	vanished map[conclavev1.ResourceKind]map[string]bool
+	// vanished has the elections, services and groups that had a session within the past hour, and were not found since. Its values
+	// are their last records. Without a journal, the sample has the names.
+	vanished map[conclavev1.ResourceKind]map[string]*logv1.HistoryRecord
 }
 
 func newFinder(s *Scan, limit int) *finder {
-	f := &finder{Scan: s, vanished: map[conclavev1.ResourceKind]map[string]bool{election: {}, service: {}, partition: {}}}
+	f := &finder{Scan: s, vanished: map[conclavev1.ResourceKind]map[string]*logv1.HistoryRecord{election: {}, service: {}, partition: {}}}
 	f.found = top[finding]{limit: limit, compare: func(a, b finding) int {
 		if a.Critical != b.Critical {
 			return map[bool]int{true: -1, false: 1}[a.Critical]
@@ -57,7 +60,7 @@ func newFinder(s *Scan, limit int) *finder {
 	namespace := s.Reader.Namespace().ID
 	remember := func(kind conclavev1.ResourceKind, thing logv1.Thing, key inspect.Key, gone bool) {
 		if gone && key.NamespaceID == namespace && key.Name != "" && s.Viewer.Reads(namespace, thing, key.Name) {
-			f.vanished[kind][key.Name] = true
+			f.vanished[kind][key.Name] = nil
 		}
 	}
 	for key, e := range s.Sample.Elections {
@@ -68,6 +71,15 @@ func newFinder(s *Scan, limit int) *finder {
 	}
 	for key, g := range s.Sample.Groups {
 		remember(partition, logv1.Thing_THING_PARTITION, key, g.Vanished > 0)
+	}
+	for _, last := range s.Reader.HistoryIfKnown(&queryv1.GetHistory{
+		Form: queryv1.GetHistory_FORM_TOTALS, Things: []logv1.Thing{logv1.Thing_THING_ELECTION, logv1.Thing_THING_SERVICE, logv1.Thing_THING_PARTITION},
+		SinceMs: s.Now.Add(-missedFor).UnixMilli(), Limit: maxVanished,
+	}).GetRecords() {
+		names := f.vanished[translate.ResourceRef(last.GetThing(), "").GetKind()]
+		if _, sampled := names[last.GetName()]; sampled || sentence.Millis(last.GetAtMs()-last.GetCard().GetSinceMs()) >= establishedAfter {
+			names[last.GetName()] = last
+		}
 	}
 	return f
 }
@@ -124,6 +136,13 @@ func (f *finder) checkQueue(q *queryv1.QueueStats, readySinceMs int64) {
 			Detail:  sentence.New("{} waiting for {}, whose handlers may hang", sentence.Choose(waiting, "job is", "jobs are"), sentence.Count(q.GetClaimed(), "claimed job")),
 		})
 	}
+	if waited := sentence.Millis(q.GetOldestReadyMs()); q.GetHeldBy() == queryv1.HeldBy_HELD_BY_LANE_PAUSE && waited > forgottenAfter {
+		f.add(q.GetReady(), &conclavev1.Finding{
+			Kind: conclavev1.Finding_KIND_PAUSED_QUEUE, Resource: ref, Since: translate.Timestamp(readySinceMs),
+			Summary: sentence.New("Queue {} still has {}", ref, sentence.Count(q.GetPausedLanes(), "paused lane")),
+			Detail:  sentence.New("{} ready, and the oldest has waited {}", sentence.Choose(q.GetReady(), "job is", "jobs are"), waited),
+		})
+	}
 	if pause := q.GetPause(); pause != nil && pause.GetUntilMs() == 0 && f.Now.Sub(time.UnixMilli(pause.GetSinceMs())) > forgottenAfter {
 		f.add(q.GetReady(), &conclavev1.Finding{
 			Kind: conclavev1.Finding_KIND_PAUSED_QUEUE, Resource: ref, Since: translate.Timestamp(pause.GetSinceMs()),
@@ -172,8 +191,11 @@ func (f *finder) checkSchedule(s *queryv1.ScheduleInfo) {
 
 // checkVanished adds the findings of a kind whose resources have all been checked.
 func (f *finder) checkVanished(kind conclavev1.ResourceKind) {
-	for name := range f.vanished[kind] {
+	for name, last := range f.vanished[kind] {
 		found := &conclavev1.Finding{Resource: sentence.Ref(kind, name), Detail: sentence.New("Its last session ended within the past hour")}
+		if last != nil {
+			found.Detail, found.Since = sentence.Change(last), translate.Timestamp(last.GetAtMs())
+		}
 		switch kind {
 		case election:
 			found.Kind, found.Summary = conclavev1.Finding_KIND_NO_LEADER, sentence.New("Election {} has no leader", found.Resource)
@@ -207,10 +229,15 @@ func (f *finder) checkLocks(g *inspect.Graph) {
 			continue
 		}
 		ref, holder := sentence.Ref(mutex, l.GetName()), l.GetHold().GetCard()
+		held := f.Now.Sub(time.UnixMilli(holder.GetSinceMs()))
+		detail := sentence.New("{} has held it for {}; no earlier hold is on record", holder, held)
+		if l.HasUsual {
+			detail = sentence.New("{} has held it for {}; recent holds took about {}", holder, held, l.Usual)
+		}
 		f.add(l.Blocked, &conclavev1.Finding{
 			Kind: conclavev1.Finding_KIND_STUCK_LOCK, Resource: ref, Since: translate.Timestamp(holder.GetSinceMs()),
 			Summary: sentence.New("{} blocked behind {}", sentence.Choose(l.Blocked, "waiter is", "waiters are"), ref),
-			Detail:  sentence.New("{} has held it for {}; recent holds took about {}", holder, f.Now.Sub(time.UnixMilli(holder.GetSinceMs())), l.Usual),
+			Detail:  detail,
 		})
 	}
 }

@@ -34,7 +34,7 @@ type row struct {
 	load [2]int64
 	// sinceMs is 0 if the resource has no age.
 	sinceMs int64
-	// info is the resource as a query returned it.
+	// info is the resource as a query returned it. It is nil if only the history has it.
 	info any
 }
 
@@ -94,7 +94,7 @@ func (s *Scan) rows(kind conclavev1.ResourceKind, counts bool, visit func(row)) 
 
 // resource returns a row for the API.
 func (s *Scan) resource(r row) *conclavev1.Resource {
-	out := &conclavev1.Resource{Ref: sentence.Ref(r.kind, r.name)}
+	out := &conclavev1.Resource{Ref: sentence.Ref(r.kind, r.name), Past: r.info == nil}
 	var card *conclavev1.Card
 	switch info := r.info.(type) {
 	case *queryv1.MutexInfo:

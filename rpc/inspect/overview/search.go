@@ -8,6 +8,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/conclavehq/conclave/internal/text/match"
+	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
 	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
 	"github.com/conclavehq/conclave/rpc/internal/translate"
 )
@@ -63,17 +64,41 @@ var orders = map[conclavev1.ResourceOrder]func(a, b row) int{
 func (s *Scan) Search(req *conclavev1.SearchResourcesRequest, limit int) *conclavev1.SearchResourcesResponse {
 	out := &conclavev1.SearchResourcesResponse{ReadAt: timestamppb.New(s.Now)}
 	text, found := match.New(req.GetContains()), top[row]{limit: limit, compare: orders[req.GetOrderBy()]}
+	past, more := s.pastNames(req)
 	for _, kind := range kinds {
 		if req.GetKind() != kind && req.GetKind() != conclavev1.ResourceKind_RESOURCE_KIND_UNSPECIFIED {
 			continue
 		}
 		truncated := s.rows(kind, req.GetKind() == session, func(r row) {
-			if text.InAny(r.name, r.identity) {
+			if delete(past, row{kind: kind, name: r.name}); text.InAny(r.name, r.identity) {
 				found.add(r)
 			}
 		})
 		out.Truncated = out.Truncated || truncated
 	}
+	for r := range past {
+		found.add(r)
+	}
+	out.Truncated = out.Truncated || more
 	out.Resources, out.Total = translate.Each(found.sorted(), s.resource), found.total
 	return out
+}
+
+// maxPastNames is how many names a search takes from the history.
+const maxPastNames = 1000
+
+// pastNames returns the names in the history that match a request with a text, and whether there are more.
+func (s *Scan) pastNames(req *conclavev1.SearchResourcesRequest) (names map[row]bool, more bool) {
+	things, recorded := translate.RecordedThings(req.GetKind())
+	if !recorded || req.GetContains() == "" {
+		return nil, false
+	}
+	result := s.Reader.HistoryIfKnown(&queryv1.GetHistory{
+		Form: queryv1.GetHistory_FORM_NAMES, Things: things, Contains: req.GetContains(), Limit: maxPastNames, Complete: true,
+	})
+	names = make(map[row]bool)
+	for _, r := range result.GetRecords() {
+		names[row{kind: translate.ResourceRef(r.GetThing(), "").GetKind(), name: r.GetName()}] = true
+	}
+	return names, result.GetMore()
 }

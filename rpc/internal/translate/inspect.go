@@ -49,14 +49,6 @@ func LockNode(l *inspect.Lock) *conclavev1.LockNode {
 	return out
 }
 
-// EndedHold returns a past hold for the API.
-func EndedHold(h *queryv1.EndedHold) *conclavev1.EndedHold {
-	return &conclavev1.EndedHold{
-		Token: h.GetToken(), LeaseId: h.GetLeaseId(), Card: Card(h.GetCard()), Ended: Timestamp(h.GetEndedMs()),
-		Cause: h.GetCause(), Reason: h.GetReason(), Actor: h.GetActor(), User: h.GetUser(),
-	}
-}
-
 // JobErrorGroup returns a group of dead jobs for the API.
 func JobErrorGroup(g *queryv1.JobErrorGroup) *conclavev1.JobErrorGroup {
 	return &conclavev1.JobErrorGroup{Error: g.GetError(), Jobs: g.GetJobs(), First: Timestamp(g.GetFirstMs()), Last: Timestamp(g.GetLastMs())}

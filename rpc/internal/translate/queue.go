@@ -193,6 +193,7 @@ func QueueStats(s *queryv1.QueueStats) *conclavev1.QueueStats {
 		Dead:           s.GetDead(),
 		Done:           s.GetDone(),
 		Blocked:        s.GetBlocked(),
+		PausedLanes:    s.GetPausedLanes(),
 		WaitingWorkers: s.GetWaitingWorkers(),
 		EnqueuedTotal:  s.GetEnqueuedTotal(),
 		AckedTotal:     s.GetAckedTotal(),

@@ -269,5 +269,5 @@ func TestDisconnectIsVisible(t *testing.T) {
 	p.crash(p.attach(0, 0))
 	p.awaitMetric(`conclave_sessions_expired_on_disconnect_total{ns="default"} 1`)
 	shows("because its client disconnected", "lease", "get", p.ID().String())
-	shows("because its session was disconnected", "why", mutex)
+	shows("session expired, because it was disconnected", "why", mutex)
 }

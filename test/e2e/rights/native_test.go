@@ -395,6 +395,8 @@ var native = []row{
 	{call: "conclave.v1.InspectService/Explain", body: `{"name":"$name","kind":"RESOURCE_KIND_MUTEX"}`, needs: "read mutex", before: mutexOf((*cell).theirs), shows: "secret"},
 	{call: "conclave.v1.InspectService/Explain", body: `{"name":"$name","kind":"RESOURCE_KIND_ELECTION"}`, needs: "read election", before: termOf((*cell).theirs), shows: "sentences"},
 	{call: "conclave.v1.InspectService/Explain", body: `{"name":"$name","kind":"RESOURCE_KIND_QUEUE","part":"$job"}`, needs: "read queue", before: hasJob, shows: "sentences"},
+	{call: "conclave.v1.InspectService/GetHistory", body: `{"name":"$name"}`, needs: "user", before: mutexOf((*cell).theirs), item: `"name":"$name"`, lists: "read mutex"},
+	{call: "conclave.v1.InspectService/ListContendedLocks", body: `{}`, needs: "user", shows: "coverage"},
 	{call: "conclave.v1.InspectService/ListHolds", body: `{"name":"$name"}`, needs: "read mutex", shows: "recordedSince"},
 	{call: "conclave.v1.InspectService/ListPossessions", body: `{"leaseId":"$mine"}`, needs: "user", shows: "secret"},
 	{call: "conclave.v1.InspectService/ListPossessions", body: `{"leaseId":"$session"}`, needs: "read lease", before: sessionOf(theStranger), item: `"name":"$name"`, lists: "read key"},

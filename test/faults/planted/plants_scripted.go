@@ -63,6 +63,11 @@ var scripted = []Plant{
 		Package: "./recipes/test", Test: "TestTranscripts",
 	},
 	{
+		Name: "mutant_240", Bug: "the journal records a lost hold as released",
+		Fault: "F01", Workloads: "mutexes", Checker: "R15",
+		Package: "./statemachine/journal", Test: "TestLossesAreLoggedAtABoundedRate",
+	},
+	{
 		Name: "mutant_157", Bug: "each session of a process runs a suspect",
 		Fault: "F01", Workloads: "queues", Checker: "Q24",
 		Package: "./recipes/test", Test: "TestCrashingJobDiesAlone",

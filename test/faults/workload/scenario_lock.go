@@ -18,6 +18,7 @@ var lockScenarios = []Scenario{
 	{Name: "requests", Workload: history.Mutexes, Proves: []string{"R12"}, run: requestRules},
 	{Name: "grant-limit", Workload: history.Mutexes, Proves: []string{"R13"}, run: timeLimitRules},
 	{Name: "abandon", Workload: history.Mutexes, Proves: []string{"R14"}, run: abandonRules},
+	{Name: "history", Workload: history.Mutexes, Proves: []string{"R15"}, run: historyRules},
 	{Name: "upgrade", Workload: history.Locks, Proves: []string{"M20"}, run: upgradeRules},
 }
 

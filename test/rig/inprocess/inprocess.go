@@ -48,7 +48,7 @@ func NewNode(t testing.TB, base cluster.Config, dir, name string) Node {
 // Prepare configures the nodes of a new cluster, named a, b, c and so on.
 func Prepare(t testing.TB, size int) []Node {
 	base := cluster.Config{
-		InitialCluster: make([]api.Peer, size), NewMachine: NewMachine, Log: Log(),
+		InitialCluster: make([]api.Peer, size), NewMachine: NewMachine, JournalRetention: time.Hour, Log: Log(),
 		Tick: 5 * time.Millisecond, HeartbeatTicks: 4, ElectionTicks: 40,
 	}
 	nodes, dir := make([]Node, size), t.TempDir()
@@ -138,7 +138,7 @@ func Alone(t testing.TB) *cluster.Cluster {
 // NewMachine returns the real state machine.
 func NewMachine(c cluster.MachineConfig) cluster.Machine {
 	return statemachine.New(statemachine.Config{
-		Shard: c.Shard, Replica: c.Replica, Dir: c.Dir, Existing: c.Existing, Results: c.Results, Log: c.Log,
+		Shard: c.Shard, Replica: c.Replica, Dir: c.Dir, Existing: c.Existing, Results: c.Results, Journal: c.Journal, Log: c.Log,
 		Store: store.Options{Damaged: c.Damaged},
 	})
 }

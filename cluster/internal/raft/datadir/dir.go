@@ -60,6 +60,9 @@ func (d Dir) Prepared() string { return d.File(preparedDir) }
 // Scratch returns the directory for the temporary files of requests.
 func (d Dir) Scratch() string { return d.File("scratch") }
 
+// Journal returns the directory of the journal.
+func (d Dir) Journal() string { return d.File("journal") }
+
 // HasIdentity reports whether the directory has an identity file.
 func (d Dir) HasIdentity() bool { return exists(d.File(identityFile)) }
 

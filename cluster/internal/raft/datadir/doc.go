@@ -12,6 +12,7 @@
 //	founder         the data that the node began with, and the founders' agreement
 //	reborn/         new data that will replace the current data (exchange.go)
 //	before-ID/      the data that it replaced
+//	journal/        who had each lock, term, instance and partition
 //	scratch/        temporary files of requests
 //	fixtures/       the certificate of --auto-tls (internal/security/secure)
 package datadir

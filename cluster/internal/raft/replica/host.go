@@ -17,6 +17,7 @@ import (
 	"github.com/conclavehq/conclave/cluster/internal/raft/raftdb"
 	"github.com/conclavehq/conclave/cluster/internal/raft/transport"
 	"github.com/conclavehq/conclave/internal/stats"
+	"github.com/conclavehq/conclave/statemachine/journal"
 )
 
 // Options configures a Host. Fields without a comment are those of cluster.Config, with defaults.
@@ -26,6 +27,8 @@ type Options struct {
 	// PeerURL is this node's advertised peer URL.
 	PeerURL    string
 	NewMachine func(MachineConfig) Machine
+	// Journal is the node's. It may be nil.
+	Journal *journal.Journal
 
 	Tick                                time.Duration
 	HeartbeatTicks, ElectionTicks       uint64

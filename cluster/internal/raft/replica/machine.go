@@ -12,6 +12,7 @@ import (
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
 	"github.com/conclavehq/conclave/statemachine/feed"
+	"github.com/conclavehq/conclave/statemachine/journal"
 )
 
 // State is the part of a Machine that other packages may use. It is safe for concurrent use.
@@ -131,5 +132,7 @@ type MachineConfig struct {
 	Results func(batchID uint64, results []*logv1.Result)
 	// Damaged, if set, is called when a file of the state is damaged. Without it, that must end the process.
 	Damaged func(reason string)
+	// Journal gets the events of each commit. It is nil for a machine that is used alone.
+	Journal *journal.Journal
 	Log     zerolog.Logger
 }

@@ -91,7 +91,7 @@ func newReplica(h *Host, record datadir.Replica, dataShards int) *Replica {
 		Shard: shard, Replica: r.id, Dir: opts.Dir.State(shard, r.id), Existing: record.Stage == datadir.Running,
 		SyncEvery: opts.SnapshotEntries, SyncBytes: opts.SnapshotBytes, DataShards: max(1, dataShards),
 		Results: func(batchID uint64, results []*logv1.Result) { r.asLeader.Applied(batchID, results) },
-		Damaged: r.damaged, Log: r.log,
+		Damaged: r.damaged, Journal: opts.Journal, Log: r.log,
 	})
 	r.machine, r.state = newHosted(machine, r, opts.SnapshotBytes), machine
 	leading := leader.Config{

@@ -25,6 +25,23 @@ func (r *Reader) Query(ctx context.Context, shard uint64, opts api.ReadOptions, 
 // An error applies to all queries that were not answered.
 func (r *Reader) QueryAll(ctx context.Context, shard uint64, opts api.ReadOptions, queries []*queryv1.Query,
 	answered func(i int, answer *queryv1.Answer)) error {
+	if len(queries) != 1 || !queries[0].GetGetHistory().GetComplete() {
+		return r.queryOne(ctx, shard, opts, queries, answered)
+	}
+	var only *queryv1.Answer
+	if err := r.queryOne(ctx, shard, opts, queries, func(_ int, answer *queryv1.Answer) { only = answer }); err != nil {
+		return err
+	}
+	if result := only.GetGetHistory(); result != nil {
+		r.fillGaps(ctx, shard, queries[0], result)
+	}
+	answered(0, only)
+	return nil
+}
+
+// queryOne is QueryAll for one replica.
+func (r *Reader) queryOne(ctx context.Context, shard uint64, opts api.ReadOptions, queries []*queryv1.Query,
+	answered func(i int, answer *queryv1.Answer)) error {
 	if shard == api.SystemShard {
 		return r.queryLocal(ctx, r.replicas.System(), opts, queries, answered)
 	}
@@ -53,7 +70,7 @@ func (r *Reader) QueryAll(ctx context.Context, shard uint64, opts api.ReadOption
 	}
 	response, err := t.read(ctx, req, opts.Turns)
 	if errors.Is(err, errLocal) {
-		return r.QueryAll(ctx, shard, opts, queries, answered)
+		return r.queryOne(ctx, shard, opts, queries, answered)
 	}
 	if err != nil {
 		return err

@@ -44,6 +44,7 @@ func (r *Router) ProposeAll(ctx context.Context, shard uint64, cmds []*logv1.Com
 		r.keepHistory(cmd)
 		r.fitCheckError(cmd)
 		r.gate.FitFormat(cmd)
+		r.fitPause(cmd)
 		size += cmd.SizeVT()
 	}
 	encoded := make([]byte, size)

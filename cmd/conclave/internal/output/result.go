@@ -24,10 +24,20 @@ type Result struct {
 	Header []string
 	Rows   [][]string
 	Plain  func(io.Writer) // for simple
+	// Notes are lines that follow the result, except in json.
+	Notes []string
 }
 
 // Print writes the result in the given format.
 func (x Result) Print(w io.Writer, format string) error {
+	err := x.printWithoutNotes(w, format)
+	if err == nil && format != JSON && len(x.Notes) > 0 {
+		_, err = io.WriteString(w, "\n"+strings.Join(x.Notes, "\n")+"\n")
+	}
+	return err
+}
+
+func (x Result) printWithoutNotes(w io.Writer, format string) error {
 	switch format {
 	case JSON:
 		return WriteJSON(w, x.Data)

@@ -18,6 +18,7 @@ import (
 const whyHelp = `Explain what a mutex, election, barrier, queue, schedule, service, counter, rate limit,
 partition group or outbox is waiting for. The output names the holders, when their holds
 began and expire, what they are waiting for in turn, and the command that ends the wait.
+It ends with the last change and its cause; conclave history has the earlier ones.
 
 With JOB or INSTANCE, this explains one job or service instance.`
 
@@ -43,19 +44,28 @@ func newWhyCommand(a *cli.App) *cobra.Command {
 				if err != nil {
 					return err
 				}
-				return printExplanation(a, args[0], explanation)
+				return printExplanation(a, args[0], strings.Join(args[1:], ""), explanation)
 			})
 		},
 	}
 }
 
-func printExplanation(a *cli.App, name string, e *conclave.Explanation) error {
+func printExplanation(a *cli.App, name, part string, e *conclave.Explanation) error {
 	if len(e.Sentences) == 0 {
-		denied := ""
+		nothing := fmt.Sprintf("no holders or waiters found for %q", name)
 		if e.Restricted {
-			denied = " among the resources that this user can read"
+			nothing += " among the resources that this user can read"
 		}
-		return cli.Exit(cli.ExitFailed, fmt.Sprintf("no holders or waiters found for %q%s", name, denied))
+		if len(e.LastChange.Phrases) == 0 {
+			return cli.Exit(cli.ExitFailed, nothing)
+		}
+		if part != "" {
+			nothing = fmt.Sprintf("service %q has no instance %q now", name, part)
+		}
+		e.Sentences = []conclave.Sentence{{Phrases: []any{nothing}}}
+	}
+	if last := e.LastChange.Phrases; len(last) > 0 {
+		e.Sentences = append(e.Sentences, conclave.Sentence{Phrases: append([]any{"last change: "}, last...)})
 	}
 	var lines []string
 	var rows [][]string

@@ -260,6 +260,64 @@ func (Finding_Kind) EnumDescriptor() ([]byte, []int) {
 	return file_conclave_v1_inspect_proto_rawDescGZIP(), []int{9, 0}
 }
 
+type HistoryRecord_Type int32
+
+const (
+	HistoryRecord_TYPE_UNSPECIFIED HistoryRecord_Type = 0
+	// It has not ended.
+	HistoryRecord_TYPE_CURRENT HistoryRecord_Type = 1
+	HistoryRecord_TYPE_ENDED   HistoryRecord_Type = 2
+	// An instance got another status, which is the cause. The reason is the error of its check.
+	HistoryRecord_TYPE_STATUS HistoryRecord_Type = 3
+	// Many records of one minute, of which some are not kept.
+	HistoryRecord_TYPE_SUMMARY HistoryRecord_Type = 4
+)
+
+// Enum value maps for HistoryRecord_Type.
+var (
+	HistoryRecord_Type_name = map[int32]string{
+		0: "TYPE_UNSPECIFIED",
+		1: "TYPE_CURRENT",
+		2: "TYPE_ENDED",
+		3: "TYPE_STATUS",
+		4: "TYPE_SUMMARY",
+	}
+	HistoryRecord_Type_value = map[string]int32{
+		"TYPE_UNSPECIFIED": 0,
+		"TYPE_CURRENT":     1,
+		"TYPE_ENDED":       2,
+		"TYPE_STATUS":      3,
+		"TYPE_SUMMARY":     4,
+	}
+)
+
+func (x HistoryRecord_Type) Enum() *HistoryRecord_Type {
+	p := new(HistoryRecord_Type)
+	*p = x
+	return p
+}
+
+func (x HistoryRecord_Type) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (HistoryRecord_Type) Descriptor() protoreflect.EnumDescriptor {
+	return file_conclave_v1_inspect_proto_enumTypes[3].Descriptor()
+}
+
+func (HistoryRecord_Type) Type() protoreflect.EnumType {
+	return &file_conclave_v1_inspect_proto_enumTypes[3]
+}
+
+func (x HistoryRecord_Type) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use HistoryRecord_Type.Descriptor instead.
+func (HistoryRecord_Type) EnumDescriptor() ([]byte, []int) {
+	return file_conclave_v1_inspect_proto_rawDescGZIP(), []int{18, 0}
+}
+
 // ResourceRef identifies a resource of a namespace.
 type ResourceRef struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -333,7 +391,9 @@ type Resource struct {
 	// Of a queue: the sessions that have claimed a job or wait for one.
 	Workers int64 `protobuf:"varint,12,opt,name=workers,proto3" json:"workers,omitempty"`
 	// Of a session that is the caller's own, or if the caller may read all resources.
-	Possessions   *PossessionCounts `protobuf:"bytes,13,opt,name=possessions,proto3" json:"possessions,omitempty"`
+	Possessions *PossessionCounts `protobuf:"bytes,13,opt,name=possessions,proto3" json:"possessions,omitempty"`
+	// It exists only in the history, and has no details.
+	Past          bool `protobuf:"varint,14,opt,name=past,proto3" json:"past,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -484,6 +544,13 @@ func (x *Resource) GetPossessions() *PossessionCounts {
 		return x.Possessions
 	}
 	return nil
+}
+
+func (x *Resource) GetPast() bool {
+	if x != nil {
+		return x.Past
+	}
+	return false
 }
 
 type isResource_Details interface {
@@ -1209,7 +1276,7 @@ type SearchResourcesRequest struct {
 	Namespace string                 `protobuf:"bytes,1,opt,name=namespace,proto3" json:"namespace,omitempty"`
 	// If unspecified, all kinds. Use ListKeys for keys.
 	Kind ResourceKind `protobuf:"varint,2,opt,name=kind,proto3,enum=conclave.v1.ResourceKind" json:"kind,omitempty"`
-	// Text in the name or in the identity of the holder, ignoring case.
+	// Text in the name or in the identity of the holder, ignoring case. It also finds the names in the history.
 	Contains string        `protobuf:"bytes,3,opt,name=contains,proto3" json:"contains,omitempty"`
 	OrderBy  ResourceOrder `protobuf:"varint,4,opt,name=order_by,json=orderBy,proto3,enum=conclave.v1.ResourceOrder" json:"order_by,omitempty"`
 	// At most 1000; 0 means 100.
@@ -1299,6 +1366,7 @@ type SearchResourcesResponse struct {
 	// The number of matches, regardless of limit.
 	Total int64 `protobuf:"varint,3,opt,name=total,proto3" json:"total,omitempty"`
 	// Only the first 100,000 resources of a kind were examined, and as many further queues with jobs or workers.
+	// Or more than 1,000 names in the history match.
 	Truncated     bool `protobuf:"varint,4,opt,name=truncated,proto3" json:"truncated,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1452,7 +1520,9 @@ type ExplainResponse struct {
 	// The caller may not read some kinds of resources with this name.
 	Restricted bool `protobuf:"varint,5,opt,name=restricted,proto3" json:"restricted,omitempty"`
 	// There is more to explain than one response holds.
-	Truncated     bool `protobuf:"varint,6,opt,name=truncated,proto3" json:"truncated,omitempty"`
+	Truncated bool `protobuf:"varint,6,opt,name=truncated,proto3" json:"truncated,omitempty"`
+	// The last end or change of status in the history, and its cause. Absent if there is none.
+	LastChange    *Sentence `protobuf:"bytes,7,opt,name=last_change,json=lastChange,proto3" json:"last_change,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1527,6 +1597,13 @@ func (x *ExplainResponse) GetTruncated() bool {
 		return x.Truncated
 	}
 	return false
+}
+
+func (x *ExplainResponse) GetLastChange() *Sentence {
+	if x != nil {
+		return x.LastChange
+	}
+	return nil
 }
 
 // WaitGraph has the mutexes that one mutex waits for and those that wait for it, from one read.
@@ -1620,7 +1697,7 @@ type LockNode struct {
 	Blocked int64 `protobuf:"varint,2,opt,name=blocked,proto3" json:"blocked,omitempty"`
 	// When its first waiter began to wait.
 	WaitedSince *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=waited_since,json=waitedSince,proto3" json:"waited_since,omitempty"`
-	// The median of its recent holds. Absent if the node has recorded none.
+	// The mean of its recent holds. Absent if the node has recorded none.
 	UsualHold *durationpb.Duration `protobuf:"bytes,4,opt,name=usual_hold,json=usualHold,proto3" json:"usual_hold,omitempty"`
 	// Others wait, and the hold is far longer than the recent ones.
 	Stuck         bool `protobuf:"varint,5,opt,name=stuck,proto3" json:"stuck,omitempty"`
@@ -1693,6 +1770,812 @@ func (x *LockNode) GetStuck() bool {
 	return false
 }
 
+type GetHistoryRequest struct {
+	state     protoimpl.MessageState `protogen:"open.v1"`
+	Namespace string                 `protobuf:"bytes,1,opt,name=namespace,proto3" json:"namespace,omitempty"`
+	// A mutex, an election, a service or a partition group. If unspecified, all of them.
+	Kind ResourceKind `protobuf:"varint,2,opt,name=kind,proto3,enum=conclave.v1.ResourceKind" json:"kind,omitempty"`
+	// If empty, all names, and only what has ended or changed.
+	Name string `protobuf:"bytes,3,opt,name=name,proto3" json:"name,omitempty"`
+	// The ID of an instance, or the number of a partition.
+	Part string `protobuf:"bytes,4,opt,name=part,proto3" json:"part,omitempty"`
+	// The records must overlap this period. To ask who had it at one time, set both to that time.
+	Since *timestamppb.Timestamp `protobuf:"bytes,5,opt,name=since,proto3" json:"since,omitempty"`
+	Until *timestamppb.Timestamp `protobuf:"bytes,6,opt,name=until,proto3" json:"until,omitempty"`
+	// Only what its holder did not end: expiries, disconnects, breaks, handovers and time limits.
+	Lost bool `protobuf:"varint,7,opt,name=lost,proto3" json:"lost,omitempty"`
+	// At most 1000; 0 means 100.
+	Limit int32 `protobuf:"varint,8,opt,name=limit,proto3" json:"limit,omitempty"`
+	// From the previous page of the same request.
+	PageToken string `protobuf:"bytes,9,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
+	// Accept a recent response; see the service.
+	AllowStale    bool `protobuf:"varint,10,opt,name=allow_stale,json=allowStale,proto3" json:"allow_stale,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *GetHistoryRequest) Reset() {
+	*x = GetHistoryRequest{}
+	mi := &file_conclave_v1_inspect_proto_msgTypes[16]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GetHistoryRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GetHistoryRequest) ProtoMessage() {}
+
+func (x *GetHistoryRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_conclave_v1_inspect_proto_msgTypes[16]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GetHistoryRequest.ProtoReflect.Descriptor instead.
+func (*GetHistoryRequest) Descriptor() ([]byte, []int) {
+	return file_conclave_v1_inspect_proto_rawDescGZIP(), []int{16}
+}
+
+func (x *GetHistoryRequest) GetNamespace() string {
+	if x != nil {
+		return x.Namespace
+	}
+	return ""
+}
+
+func (x *GetHistoryRequest) GetKind() ResourceKind {
+	if x != nil {
+		return x.Kind
+	}
+	return ResourceKind_RESOURCE_KIND_UNSPECIFIED
+}
+
+func (x *GetHistoryRequest) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *GetHistoryRequest) GetPart() string {
+	if x != nil {
+		return x.Part
+	}
+	return ""
+}
+
+func (x *GetHistoryRequest) GetSince() *timestamppb.Timestamp {
+	if x != nil {
+		return x.Since
+	}
+	return nil
+}
+
+func (x *GetHistoryRequest) GetUntil() *timestamppb.Timestamp {
+	if x != nil {
+		return x.Until
+	}
+	return nil
+}
+
+func (x *GetHistoryRequest) GetLost() bool {
+	if x != nil {
+		return x.Lost
+	}
+	return false
+}
+
+func (x *GetHistoryRequest) GetLimit() int32 {
+	if x != nil {
+		return x.Limit
+	}
+	return 0
+}
+
+func (x *GetHistoryRequest) GetPageToken() string {
+	if x != nil {
+		return x.PageToken
+	}
+	return ""
+}
+
+func (x *GetHistoryRequest) GetAllowStale() bool {
+	if x != nil {
+		return x.AllowStale
+	}
+	return false
+}
+
+type GetHistoryResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Newest first, by their time.
+	Records []*HistoryRecord `protobuf:"bytes,1,rep,name=records,proto3" json:"records,omitempty"`
+	// Empty on the last page.
+	NextPageToken string    `protobuf:"bytes,2,opt,name=next_page_token,json=nextPageToken,proto3" json:"next_page_token,omitempty"`
+	Coverage      *Coverage `protobuf:"bytes,3,opt,name=coverage,proto3" json:"coverage,omitempty"`
+	// The caller may not read some resources that the request matches.
+	Restricted    bool `protobuf:"varint,4,opt,name=restricted,proto3" json:"restricted,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *GetHistoryResponse) Reset() {
+	*x = GetHistoryResponse{}
+	mi := &file_conclave_v1_inspect_proto_msgTypes[17]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GetHistoryResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GetHistoryResponse) ProtoMessage() {}
+
+func (x *GetHistoryResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_conclave_v1_inspect_proto_msgTypes[17]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GetHistoryResponse.ProtoReflect.Descriptor instead.
+func (*GetHistoryResponse) Descriptor() ([]byte, []int) {
+	return file_conclave_v1_inspect_proto_rawDescGZIP(), []int{17}
+}
+
+func (x *GetHistoryResponse) GetRecords() []*HistoryRecord {
+	if x != nil {
+		return x.Records
+	}
+	return nil
+}
+
+func (x *GetHistoryResponse) GetNextPageToken() string {
+	if x != nil {
+		return x.NextPageToken
+	}
+	return ""
+}
+
+func (x *GetHistoryResponse) GetCoverage() *Coverage {
+	if x != nil {
+		return x.Coverage
+	}
+	return nil
+}
+
+func (x *GetHistoryResponse) GetRestricted() bool {
+	if x != nil {
+		return x.Restricted
+	}
+	return false
+}
+
+// HistoryRecord describes a hold, a term, an instance or an assignment of partitions.
+type HistoryRecord struct {
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Type     HistoryRecord_Type     `protobuf:"varint,1,opt,name=type,proto3,enum=conclave.v1.HistoryRecord_Type" json:"type,omitempty"`
+	Resource *ResourceRef           `protobuf:"bytes,2,opt,name=resource,proto3" json:"resource,omitempty"`
+	// When it ended or changed. If it is current, when it began.
+	Time *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=time,proto3" json:"time,omitempty"`
+	// Who had it, and since when. It has no labels. A summary has the identity of its first holder.
+	Holder *Card `protobuf:"bytes,4,opt,name=holder,proto3" json:"holder,omitempty"`
+	// The authenticated user who asked for it.
+	HolderUser string `protobuf:"bytes,5,opt,name=holder_user,json=holderUser,proto3" json:"holder_user,omitempty"`
+	LeaseId    int64  `protobuf:"varint,6,opt,name=lease_id,json=leaseId,proto3" json:"lease_id,omitempty"`
+	// The fencing token, or the term. An instance has none.
+	Token  int64                `protobuf:"varint,7,opt,name=token,proto3" json:"token,omitempty"`
+	Waited *durationpb.Duration `protobuf:"bytes,8,opt,name=waited,proto3" json:"waited,omitempty"`
+	// Only a shared hold has a slot.
+	Slot       *uint32           `protobuf:"varint,9,opt,name=slot,proto3,oneof" json:"slot,omitempty"`
+	InstanceId string            `protobuf:"bytes,10,opt,name=instance_id,json=instanceId,proto3" json:"instance_id,omitempty"`
+	Address    string            `protobuf:"bytes,11,opt,name=address,proto3" json:"address,omitempty"`
+	Partitions []*PartitionRange `protobuf:"bytes,12,rep,name=partitions,proto3" json:"partitions,omitempty"`
+	// Why it ended, such as "released", "session expired" or "broken". The next three are as in Lost.
+	Cause  string `protobuf:"bytes,13,opt,name=cause,proto3" json:"cause,omitempty"`
+	Reason string `protobuf:"bytes,14,opt,name=reason,proto3" json:"reason,omitempty"`
+	Actor  string `protobuf:"bytes,15,opt,name=actor,proto3" json:"actor,omitempty"`
+	User   string `protobuf:"bytes,16,opt,name=user,proto3" json:"user,omitempty"`
+	// Its holder did not end it.
+	Lost bool `protobuf:"varint,17,opt,name=lost,proto3" json:"lost,omitempty"`
+	// Of a summary.
+	Totals        *HoldTotals `protobuf:"bytes,18,opt,name=totals,proto3" json:"totals,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *HistoryRecord) Reset() {
+	*x = HistoryRecord{}
+	mi := &file_conclave_v1_inspect_proto_msgTypes[18]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *HistoryRecord) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*HistoryRecord) ProtoMessage() {}
+
+func (x *HistoryRecord) ProtoReflect() protoreflect.Message {
+	mi := &file_conclave_v1_inspect_proto_msgTypes[18]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use HistoryRecord.ProtoReflect.Descriptor instead.
+func (*HistoryRecord) Descriptor() ([]byte, []int) {
+	return file_conclave_v1_inspect_proto_rawDescGZIP(), []int{18}
+}
+
+func (x *HistoryRecord) GetType() HistoryRecord_Type {
+	if x != nil {
+		return x.Type
+	}
+	return HistoryRecord_TYPE_UNSPECIFIED
+}
+
+func (x *HistoryRecord) GetResource() *ResourceRef {
+	if x != nil {
+		return x.Resource
+	}
+	return nil
+}
+
+func (x *HistoryRecord) GetTime() *timestamppb.Timestamp {
+	if x != nil {
+		return x.Time
+	}
+	return nil
+}
+
+func (x *HistoryRecord) GetHolder() *Card {
+	if x != nil {
+		return x.Holder
+	}
+	return nil
+}
+
+func (x *HistoryRecord) GetHolderUser() string {
+	if x != nil {
+		return x.HolderUser
+	}
+	return ""
+}
+
+func (x *HistoryRecord) GetLeaseId() int64 {
+	if x != nil {
+		return x.LeaseId
+	}
+	return 0
+}
+
+func (x *HistoryRecord) GetToken() int64 {
+	if x != nil {
+		return x.Token
+	}
+	return 0
+}
+
+func (x *HistoryRecord) GetWaited() *durationpb.Duration {
+	if x != nil {
+		return x.Waited
+	}
+	return nil
+}
+
+func (x *HistoryRecord) GetSlot() uint32 {
+	if x != nil && x.Slot != nil {
+		return *x.Slot
+	}
+	return 0
+}
+
+func (x *HistoryRecord) GetInstanceId() string {
+	if x != nil {
+		return x.InstanceId
+	}
+	return ""
+}
+
+func (x *HistoryRecord) GetAddress() string {
+	if x != nil {
+		return x.Address
+	}
+	return ""
+}
+
+func (x *HistoryRecord) GetPartitions() []*PartitionRange {
+	if x != nil {
+		return x.Partitions
+	}
+	return nil
+}
+
+func (x *HistoryRecord) GetCause() string {
+	if x != nil {
+		return x.Cause
+	}
+	return ""
+}
+
+func (x *HistoryRecord) GetReason() string {
+	if x != nil {
+		return x.Reason
+	}
+	return ""
+}
+
+func (x *HistoryRecord) GetActor() string {
+	if x != nil {
+		return x.Actor
+	}
+	return ""
+}
+
+func (x *HistoryRecord) GetUser() string {
+	if x != nil {
+		return x.User
+	}
+	return ""
+}
+
+func (x *HistoryRecord) GetLost() bool {
+	if x != nil {
+		return x.Lost
+	}
+	return false
+}
+
+func (x *HistoryRecord) GetTotals() *HoldTotals {
+	if x != nil {
+		return x.Totals
+	}
+	return nil
+}
+
+// HoldTotals adds up records that have ended.
+type HoldTotals struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Count int64                  `protobuf:"varint,1,opt,name=count,proto3" json:"count,omitempty"`
+	Lost  int64                  `protobuf:"varint,2,opt,name=lost,proto3" json:"lost,omitempty"`
+	// Of those that were not lost.
+	Held *durationpb.Duration `protobuf:"bytes,3,opt,name=held,proto3" json:"held,omitempty"`
+	// How many had waited.
+	Waits          int64                `protobuf:"varint,4,opt,name=waits,proto3" json:"waits,omitempty"`
+	Waited         *durationpb.Duration `protobuf:"bytes,5,opt,name=waited,proto3" json:"waited,omitempty"`
+	LongestWait    *durationpb.Duration `protobuf:"bytes,6,opt,name=longest_wait,json=longestWait,proto3" json:"longest_wait,omitempty"`
+	SeveralHolders bool                 `protobuf:"varint,7,opt,name=several_holders,json=severalHolders,proto3" json:"several_holders,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
+}
+
+func (x *HoldTotals) Reset() {
+	*x = HoldTotals{}
+	mi := &file_conclave_v1_inspect_proto_msgTypes[19]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *HoldTotals) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*HoldTotals) ProtoMessage() {}
+
+func (x *HoldTotals) ProtoReflect() protoreflect.Message {
+	mi := &file_conclave_v1_inspect_proto_msgTypes[19]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use HoldTotals.ProtoReflect.Descriptor instead.
+func (*HoldTotals) Descriptor() ([]byte, []int) {
+	return file_conclave_v1_inspect_proto_rawDescGZIP(), []int{19}
+}
+
+func (x *HoldTotals) GetCount() int64 {
+	if x != nil {
+		return x.Count
+	}
+	return 0
+}
+
+func (x *HoldTotals) GetLost() int64 {
+	if x != nil {
+		return x.Lost
+	}
+	return 0
+}
+
+func (x *HoldTotals) GetHeld() *durationpb.Duration {
+	if x != nil {
+		return x.Held
+	}
+	return nil
+}
+
+func (x *HoldTotals) GetWaits() int64 {
+	if x != nil {
+		return x.Waits
+	}
+	return 0
+}
+
+func (x *HoldTotals) GetWaited() *durationpb.Duration {
+	if x != nil {
+		return x.Waited
+	}
+	return nil
+}
+
+func (x *HoldTotals) GetLongestWait() *durationpb.Duration {
+	if x != nil {
+		return x.LongestWait
+	}
+	return nil
+}
+
+func (x *HoldTotals) GetSeveralHolders() bool {
+	if x != nil {
+		return x.SeveralHolders
+	}
+	return false
+}
+
+// Coverage says which part of the requested period a response covers.
+type Coverage struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Absent if no node has recorded any of it.
+	Period *Period `protobuf:"bytes,1,opt,name=period,proto3" json:"period,omitempty"`
+	// Where any records may be missing. A gap after the period can hide something that began in it.
+	Gaps []*Period `protobuf:"bytes,2,rep,name=gaps,proto3" json:"gaps,omitempty"`
+	// Where records of busy or ever new names may be missing.
+	Summarized    []*Period `protobuf:"bytes,3,rep,name=summarized,proto3" json:"summarized,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Coverage) Reset() {
+	*x = Coverage{}
+	mi := &file_conclave_v1_inspect_proto_msgTypes[20]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Coverage) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Coverage) ProtoMessage() {}
+
+func (x *Coverage) ProtoReflect() protoreflect.Message {
+	mi := &file_conclave_v1_inspect_proto_msgTypes[20]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Coverage.ProtoReflect.Descriptor instead.
+func (*Coverage) Descriptor() ([]byte, []int) {
+	return file_conclave_v1_inspect_proto_rawDescGZIP(), []int{20}
+}
+
+func (x *Coverage) GetPeriod() *Period {
+	if x != nil {
+		return x.Period
+	}
+	return nil
+}
+
+func (x *Coverage) GetGaps() []*Period {
+	if x != nil {
+		return x.Gaps
+	}
+	return nil
+}
+
+func (x *Coverage) GetSummarized() []*Period {
+	if x != nil {
+		return x.Summarized
+	}
+	return nil
+}
+
+type Period struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Since         *timestamppb.Timestamp `protobuf:"bytes,1,opt,name=since,proto3" json:"since,omitempty"`
+	Until         *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=until,proto3" json:"until,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Period) Reset() {
+	*x = Period{}
+	mi := &file_conclave_v1_inspect_proto_msgTypes[21]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Period) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Period) ProtoMessage() {}
+
+func (x *Period) ProtoReflect() protoreflect.Message {
+	mi := &file_conclave_v1_inspect_proto_msgTypes[21]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Period.ProtoReflect.Descriptor instead.
+func (*Period) Descriptor() ([]byte, []int) {
+	return file_conclave_v1_inspect_proto_rawDescGZIP(), []int{21}
+}
+
+func (x *Period) GetSince() *timestamppb.Timestamp {
+	if x != nil {
+		return x.Since
+	}
+	return nil
+}
+
+func (x *Period) GetUntil() *timestamppb.Timestamp {
+	if x != nil {
+		return x.Until
+	}
+	return nil
+}
+
+type ListContendedLocksRequest struct {
+	state     protoimpl.MessageState `protogen:"open.v1"`
+	Namespace string                 `protobuf:"bytes,1,opt,name=namespace,proto3" json:"namespace,omitempty"`
+	// The holds must overlap this period, and have ended.
+	Since *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=since,proto3" json:"since,omitempty"`
+	Until *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=until,proto3" json:"until,omitempty"`
+	// How many to skip; at most 1000.
+	Offset int32 `protobuf:"varint,4,opt,name=offset,proto3" json:"offset,omitempty"`
+	// At most 1000; 0 means 100.
+	Limit int32 `protobuf:"varint,5,opt,name=limit,proto3" json:"limit,omitempty"`
+	// Accept a recent response; see the service.
+	AllowStale    bool `protobuf:"varint,6,opt,name=allow_stale,json=allowStale,proto3" json:"allow_stale,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListContendedLocksRequest) Reset() {
+	*x = ListContendedLocksRequest{}
+	mi := &file_conclave_v1_inspect_proto_msgTypes[22]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListContendedLocksRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListContendedLocksRequest) ProtoMessage() {}
+
+func (x *ListContendedLocksRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_conclave_v1_inspect_proto_msgTypes[22]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListContendedLocksRequest.ProtoReflect.Descriptor instead.
+func (*ListContendedLocksRequest) Descriptor() ([]byte, []int) {
+	return file_conclave_v1_inspect_proto_rawDescGZIP(), []int{22}
+}
+
+func (x *ListContendedLocksRequest) GetNamespace() string {
+	if x != nil {
+		return x.Namespace
+	}
+	return ""
+}
+
+func (x *ListContendedLocksRequest) GetSince() *timestamppb.Timestamp {
+	if x != nil {
+		return x.Since
+	}
+	return nil
+}
+
+func (x *ListContendedLocksRequest) GetUntil() *timestamppb.Timestamp {
+	if x != nil {
+		return x.Until
+	}
+	return nil
+}
+
+func (x *ListContendedLocksRequest) GetOffset() int32 {
+	if x != nil {
+		return x.Offset
+	}
+	return 0
+}
+
+func (x *ListContendedLocksRequest) GetLimit() int32 {
+	if x != nil {
+		return x.Limit
+	}
+	return 0
+}
+
+func (x *ListContendedLocksRequest) GetAllowStale() bool {
+	if x != nil {
+		return x.AllowStale
+	}
+	return false
+}
+
+type ListContendedLocksResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// By the time waited.
+	Locks []*ContendedLock `protobuf:"bytes,1,rep,name=locks,proto3" json:"locks,omitempty"`
+	// 0 on the last page.
+	NextOffset int32     `protobuf:"varint,2,opt,name=next_offset,json=nextOffset,proto3" json:"next_offset,omitempty"`
+	Coverage   *Coverage `protobuf:"bytes,3,opt,name=coverage,proto3" json:"coverage,omitempty"`
+	// The caller may not read all locks.
+	Restricted    bool `protobuf:"varint,4,opt,name=restricted,proto3" json:"restricted,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListContendedLocksResponse) Reset() {
+	*x = ListContendedLocksResponse{}
+	mi := &file_conclave_v1_inspect_proto_msgTypes[23]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListContendedLocksResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListContendedLocksResponse) ProtoMessage() {}
+
+func (x *ListContendedLocksResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_conclave_v1_inspect_proto_msgTypes[23]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListContendedLocksResponse.ProtoReflect.Descriptor instead.
+func (*ListContendedLocksResponse) Descriptor() ([]byte, []int) {
+	return file_conclave_v1_inspect_proto_rawDescGZIP(), []int{23}
+}
+
+func (x *ListContendedLocksResponse) GetLocks() []*ContendedLock {
+	if x != nil {
+		return x.Locks
+	}
+	return nil
+}
+
+func (x *ListContendedLocksResponse) GetNextOffset() int32 {
+	if x != nil {
+		return x.NextOffset
+	}
+	return 0
+}
+
+func (x *ListContendedLocksResponse) GetCoverage() *Coverage {
+	if x != nil {
+		return x.Coverage
+	}
+	return nil
+}
+
+func (x *ListContendedLocksResponse) GetRestricted() bool {
+	if x != nil {
+		return x.Restricted
+	}
+	return false
+}
+
+type ContendedLock struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Totals        *HoldTotals            `protobuf:"bytes,2,opt,name=totals,proto3" json:"totals,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ContendedLock) Reset() {
+	*x = ContendedLock{}
+	mi := &file_conclave_v1_inspect_proto_msgTypes[24]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ContendedLock) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ContendedLock) ProtoMessage() {}
+
+func (x *ContendedLock) ProtoReflect() protoreflect.Message {
+	mi := &file_conclave_v1_inspect_proto_msgTypes[24]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ContendedLock.ProtoReflect.Descriptor instead.
+func (*ContendedLock) Descriptor() ([]byte, []int) {
+	return file_conclave_v1_inspect_proto_rawDescGZIP(), []int{24}
+}
+
+func (x *ContendedLock) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *ContendedLock) GetTotals() *HoldTotals {
+	if x != nil {
+		return x.Totals
+	}
+	return nil
+}
+
 type ListHoldsRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Namespace     string                 `protobuf:"bytes,1,opt,name=namespace,proto3" json:"namespace,omitempty"`
@@ -1703,7 +2586,7 @@ type ListHoldsRequest struct {
 
 func (x *ListHoldsRequest) Reset() {
 	*x = ListHoldsRequest{}
-	mi := &file_conclave_v1_inspect_proto_msgTypes[16]
+	mi := &file_conclave_v1_inspect_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1715,7 +2598,7 @@ func (x *ListHoldsRequest) String() string {
 func (*ListHoldsRequest) ProtoMessage() {}
 
 func (x *ListHoldsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_v1_inspect_proto_msgTypes[16]
+	mi := &file_conclave_v1_inspect_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1728,7 +2611,7 @@ func (x *ListHoldsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListHoldsRequest.ProtoReflect.Descriptor instead.
 func (*ListHoldsRequest) Descriptor() ([]byte, []int) {
-	return file_conclave_v1_inspect_proto_rawDescGZIP(), []int{16}
+	return file_conclave_v1_inspect_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *ListHoldsRequest) GetNamespace() string {
@@ -1747,9 +2630,9 @@ func (x *ListHoldsRequest) GetName() string {
 
 type ListHoldsResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Up to eight, newest first. A node keeps those of the most recently released mutexes.
+	// Up to eight, newest first.
 	Holds []*EndedHold `protobuf:"bytes,1,rep,name=holds,proto3" json:"holds,omitempty"`
-	// When the node started.
+	// When the history begins.
 	RecordedSince *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=recorded_since,json=recordedSince,proto3" json:"recorded_since,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1757,7 +2640,7 @@ type ListHoldsResponse struct {
 
 func (x *ListHoldsResponse) Reset() {
 	*x = ListHoldsResponse{}
-	mi := &file_conclave_v1_inspect_proto_msgTypes[17]
+	mi := &file_conclave_v1_inspect_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1769,7 +2652,7 @@ func (x *ListHoldsResponse) String() string {
 func (*ListHoldsResponse) ProtoMessage() {}
 
 func (x *ListHoldsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_v1_inspect_proto_msgTypes[17]
+	mi := &file_conclave_v1_inspect_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1782,7 +2665,7 @@ func (x *ListHoldsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListHoldsResponse.ProtoReflect.Descriptor instead.
 func (*ListHoldsResponse) Descriptor() ([]byte, []int) {
-	return file_conclave_v1_inspect_proto_rawDescGZIP(), []int{17}
+	return file_conclave_v1_inspect_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *ListHoldsResponse) GetHolds() []*EndedHold {
@@ -1804,9 +2687,8 @@ type EndedHold struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Token   int64                  `protobuf:"varint,1,opt,name=token,proto3" json:"token,omitempty"`
 	LeaseId int64                  `protobuf:"varint,2,opt,name=lease_id,json=leaseId,proto3" json:"lease_id,omitempty"`
-	// Only identity and since are set.
-	Card  *Card                  `protobuf:"bytes,3,opt,name=card,proto3" json:"card,omitempty"`
-	Ended *timestamppb.Timestamp `protobuf:"bytes,4,opt,name=ended,proto3" json:"ended,omitempty"`
+	Card    *Card                  `protobuf:"bytes,3,opt,name=card,proto3" json:"card,omitempty"`
+	Ended   *timestamppb.Timestamp `protobuf:"bytes,4,opt,name=ended,proto3" json:"ended,omitempty"`
 	// As in Lost, and empty if the holder released it.
 	Cause         string `protobuf:"bytes,5,opt,name=cause,proto3" json:"cause,omitempty"`
 	Reason        string `protobuf:"bytes,6,opt,name=reason,proto3" json:"reason,omitempty"`
@@ -1818,7 +2700,7 @@ type EndedHold struct {
 
 func (x *EndedHold) Reset() {
 	*x = EndedHold{}
-	mi := &file_conclave_v1_inspect_proto_msgTypes[18]
+	mi := &file_conclave_v1_inspect_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1830,7 +2712,7 @@ func (x *EndedHold) String() string {
 func (*EndedHold) ProtoMessage() {}
 
 func (x *EndedHold) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_v1_inspect_proto_msgTypes[18]
+	mi := &file_conclave_v1_inspect_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1843,7 +2725,7 @@ func (x *EndedHold) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndedHold.ProtoReflect.Descriptor instead.
 func (*EndedHold) Descriptor() ([]byte, []int) {
-	return file_conclave_v1_inspect_proto_rawDescGZIP(), []int{18}
+	return file_conclave_v1_inspect_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *EndedHold) GetToken() int64 {
@@ -1916,7 +2798,7 @@ type ListPossessionsRequest struct {
 
 func (x *ListPossessionsRequest) Reset() {
 	*x = ListPossessionsRequest{}
-	mi := &file_conclave_v1_inspect_proto_msgTypes[19]
+	mi := &file_conclave_v1_inspect_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1928,7 +2810,7 @@ func (x *ListPossessionsRequest) String() string {
 func (*ListPossessionsRequest) ProtoMessage() {}
 
 func (x *ListPossessionsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_v1_inspect_proto_msgTypes[19]
+	mi := &file_conclave_v1_inspect_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1941,7 +2823,7 @@ func (x *ListPossessionsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListPossessionsRequest.ProtoReflect.Descriptor instead.
 func (*ListPossessionsRequest) Descriptor() ([]byte, []int) {
-	return file_conclave_v1_inspect_proto_rawDescGZIP(), []int{19}
+	return file_conclave_v1_inspect_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *ListPossessionsRequest) GetNamespace() string {
@@ -1985,7 +2867,7 @@ type ListPossessionsResponse struct {
 
 func (x *ListPossessionsResponse) Reset() {
 	*x = ListPossessionsResponse{}
-	mi := &file_conclave_v1_inspect_proto_msgTypes[20]
+	mi := &file_conclave_v1_inspect_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1997,7 +2879,7 @@ func (x *ListPossessionsResponse) String() string {
 func (*ListPossessionsResponse) ProtoMessage() {}
 
 func (x *ListPossessionsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_v1_inspect_proto_msgTypes[20]
+	mi := &file_conclave_v1_inspect_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2010,7 +2892,7 @@ func (x *ListPossessionsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListPossessionsResponse.ProtoReflect.Descriptor instead.
 func (*ListPossessionsResponse) Descriptor() ([]byte, []int) {
-	return file_conclave_v1_inspect_proto_rawDescGZIP(), []int{20}
+	return file_conclave_v1_inspect_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *ListPossessionsResponse) GetSession() *Lease {
@@ -2052,7 +2934,7 @@ type Possession struct {
 
 func (x *Possession) Reset() {
 	*x = Possession{}
-	mi := &file_conclave_v1_inspect_proto_msgTypes[21]
+	mi := &file_conclave_v1_inspect_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2064,7 +2946,7 @@ func (x *Possession) String() string {
 func (*Possession) ProtoMessage() {}
 
 func (x *Possession) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_v1_inspect_proto_msgTypes[21]
+	mi := &file_conclave_v1_inspect_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2077,7 +2959,7 @@ func (x *Possession) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Possession.ProtoReflect.Descriptor instead.
 func (*Possession) Descriptor() ([]byte, []int) {
-	return file_conclave_v1_inspect_proto_rawDescGZIP(), []int{21}
+	return file_conclave_v1_inspect_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *Possession) GetResource() *ResourceRef {
@@ -2140,7 +3022,7 @@ type GetSeriesRequest struct {
 
 func (x *GetSeriesRequest) Reset() {
 	*x = GetSeriesRequest{}
-	mi := &file_conclave_v1_inspect_proto_msgTypes[22]
+	mi := &file_conclave_v1_inspect_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2152,7 +3034,7 @@ func (x *GetSeriesRequest) String() string {
 func (*GetSeriesRequest) ProtoMessage() {}
 
 func (x *GetSeriesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_v1_inspect_proto_msgTypes[22]
+	mi := &file_conclave_v1_inspect_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2165,7 +3047,7 @@ func (x *GetSeriesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetSeriesRequest.ProtoReflect.Descriptor instead.
 func (*GetSeriesRequest) Descriptor() ([]byte, []int) {
-	return file_conclave_v1_inspect_proto_rawDescGZIP(), []int{22}
+	return file_conclave_v1_inspect_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *GetSeriesRequest) GetNamespace() string {
@@ -2196,7 +3078,7 @@ type GetSeriesResponse struct {
 
 func (x *GetSeriesResponse) Reset() {
 	*x = GetSeriesResponse{}
-	mi := &file_conclave_v1_inspect_proto_msgTypes[23]
+	mi := &file_conclave_v1_inspect_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2208,7 +3090,7 @@ func (x *GetSeriesResponse) String() string {
 func (*GetSeriesResponse) ProtoMessage() {}
 
 func (x *GetSeriesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_v1_inspect_proto_msgTypes[23]
+	mi := &file_conclave_v1_inspect_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2221,7 +3103,7 @@ func (x *GetSeriesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetSeriesResponse.ProtoReflect.Descriptor instead.
 func (*GetSeriesResponse) Descriptor() ([]byte, []int) {
-	return file_conclave_v1_inspect_proto_rawDescGZIP(), []int{23}
+	return file_conclave_v1_inspect_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *GetSeriesResponse) GetEnd() *timestamppb.Timestamp {
@@ -2260,7 +3142,7 @@ type Series struct {
 
 func (x *Series) Reset() {
 	*x = Series{}
-	mi := &file_conclave_v1_inspect_proto_msgTypes[24]
+	mi := &file_conclave_v1_inspect_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2272,7 +3154,7 @@ func (x *Series) String() string {
 func (*Series) ProtoMessage() {}
 
 func (x *Series) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_v1_inspect_proto_msgTypes[24]
+	mi := &file_conclave_v1_inspect_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2285,7 +3167,7 @@ func (x *Series) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Series.ProtoReflect.Descriptor instead.
 func (*Series) Descriptor() ([]byte, []int) {
-	return file_conclave_v1_inspect_proto_rawDescGZIP(), []int{24}
+	return file_conclave_v1_inspect_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *Series) GetName() string {
@@ -2315,7 +3197,7 @@ type JobPosition struct {
 
 func (x *JobPosition) Reset() {
 	*x = JobPosition{}
-	mi := &file_conclave_v1_inspect_proto_msgTypes[25]
+	mi := &file_conclave_v1_inspect_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2327,7 +3209,7 @@ func (x *JobPosition) String() string {
 func (*JobPosition) ProtoMessage() {}
 
 func (x *JobPosition) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_v1_inspect_proto_msgTypes[25]
+	mi := &file_conclave_v1_inspect_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2340,7 +3222,7 @@ func (x *JobPosition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobPosition.ProtoReflect.Descriptor instead.
 func (*JobPosition) Descriptor() ([]byte, []int) {
-	return file_conclave_v1_inspect_proto_rawDescGZIP(), []int{25}
+	return file_conclave_v1_inspect_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *JobPosition) GetJobId() uint64 {
@@ -2391,7 +3273,7 @@ type SearchJobsRequest struct {
 
 func (x *SearchJobsRequest) Reset() {
 	*x = SearchJobsRequest{}
-	mi := &file_conclave_v1_inspect_proto_msgTypes[26]
+	mi := &file_conclave_v1_inspect_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2403,7 +3285,7 @@ func (x *SearchJobsRequest) String() string {
 func (*SearchJobsRequest) ProtoMessage() {}
 
 func (x *SearchJobsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_v1_inspect_proto_msgTypes[26]
+	mi := &file_conclave_v1_inspect_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2416,7 +3298,7 @@ func (x *SearchJobsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SearchJobsRequest.ProtoReflect.Descriptor instead.
 func (*SearchJobsRequest) Descriptor() ([]byte, []int) {
-	return file_conclave_v1_inspect_proto_rawDescGZIP(), []int{26}
+	return file_conclave_v1_inspect_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *SearchJobsRequest) GetNamespace() string {
@@ -2503,7 +3385,7 @@ type SearchJobsResponse struct {
 
 func (x *SearchJobsResponse) Reset() {
 	*x = SearchJobsResponse{}
-	mi := &file_conclave_v1_inspect_proto_msgTypes[27]
+	mi := &file_conclave_v1_inspect_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2515,7 +3397,7 @@ func (x *SearchJobsResponse) String() string {
 func (*SearchJobsResponse) ProtoMessage() {}
 
 func (x *SearchJobsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_v1_inspect_proto_msgTypes[27]
+	mi := &file_conclave_v1_inspect_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2528,7 +3410,7 @@ func (x *SearchJobsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SearchJobsResponse.ProtoReflect.Descriptor instead.
 func (*SearchJobsResponse) Descriptor() ([]byte, []int) {
-	return file_conclave_v1_inspect_proto_rawDescGZIP(), []int{27}
+	return file_conclave_v1_inspect_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *SearchJobsResponse) GetReadAt() *timestamppb.Timestamp {
@@ -2564,7 +3446,7 @@ type GroupDeadJobsRequest struct {
 
 func (x *GroupDeadJobsRequest) Reset() {
 	*x = GroupDeadJobsRequest{}
-	mi := &file_conclave_v1_inspect_proto_msgTypes[28]
+	mi := &file_conclave_v1_inspect_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2576,7 +3458,7 @@ func (x *GroupDeadJobsRequest) String() string {
 func (*GroupDeadJobsRequest) ProtoMessage() {}
 
 func (x *GroupDeadJobsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_v1_inspect_proto_msgTypes[28]
+	mi := &file_conclave_v1_inspect_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2589,7 +3471,7 @@ func (x *GroupDeadJobsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupDeadJobsRequest.ProtoReflect.Descriptor instead.
 func (*GroupDeadJobsRequest) Descriptor() ([]byte, []int) {
-	return file_conclave_v1_inspect_proto_rawDescGZIP(), []int{28}
+	return file_conclave_v1_inspect_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *GroupDeadJobsRequest) GetNamespace() string {
@@ -2629,7 +3511,7 @@ type GroupDeadJobsResponse struct {
 
 func (x *GroupDeadJobsResponse) Reset() {
 	*x = GroupDeadJobsResponse{}
-	mi := &file_conclave_v1_inspect_proto_msgTypes[29]
+	mi := &file_conclave_v1_inspect_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2641,7 +3523,7 @@ func (x *GroupDeadJobsResponse) String() string {
 func (*GroupDeadJobsResponse) ProtoMessage() {}
 
 func (x *GroupDeadJobsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_v1_inspect_proto_msgTypes[29]
+	mi := &file_conclave_v1_inspect_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2654,7 +3536,7 @@ func (x *GroupDeadJobsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupDeadJobsResponse.ProtoReflect.Descriptor instead.
 func (*GroupDeadJobsResponse) Descriptor() ([]byte, []int) {
-	return file_conclave_v1_inspect_proto_rawDescGZIP(), []int{29}
+	return file_conclave_v1_inspect_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *GroupDeadJobsResponse) GetReadAt() *timestamppb.Timestamp {
@@ -2707,7 +3589,7 @@ type JobErrorGroup struct {
 
 func (x *JobErrorGroup) Reset() {
 	*x = JobErrorGroup{}
-	mi := &file_conclave_v1_inspect_proto_msgTypes[30]
+	mi := &file_conclave_v1_inspect_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2719,7 +3601,7 @@ func (x *JobErrorGroup) String() string {
 func (*JobErrorGroup) ProtoMessage() {}
 
 func (x *JobErrorGroup) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_v1_inspect_proto_msgTypes[30]
+	mi := &file_conclave_v1_inspect_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2732,7 +3614,7 @@ func (x *JobErrorGroup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobErrorGroup.ProtoReflect.Descriptor instead.
 func (*JobErrorGroup) Descriptor() ([]byte, []int) {
-	return file_conclave_v1_inspect_proto_rawDescGZIP(), []int{30}
+	return file_conclave_v1_inspect_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *JobErrorGroup) GetError() string {
@@ -2775,7 +3657,7 @@ type ListWorkersRequest struct {
 
 func (x *ListWorkersRequest) Reset() {
 	*x = ListWorkersRequest{}
-	mi := &file_conclave_v1_inspect_proto_msgTypes[31]
+	mi := &file_conclave_v1_inspect_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2787,7 +3669,7 @@ func (x *ListWorkersRequest) String() string {
 func (*ListWorkersRequest) ProtoMessage() {}
 
 func (x *ListWorkersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_v1_inspect_proto_msgTypes[31]
+	mi := &file_conclave_v1_inspect_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2800,7 +3682,7 @@ func (x *ListWorkersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListWorkersRequest.ProtoReflect.Descriptor instead.
 func (*ListWorkersRequest) Descriptor() ([]byte, []int) {
-	return file_conclave_v1_inspect_proto_rawDescGZIP(), []int{31}
+	return file_conclave_v1_inspect_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *ListWorkersRequest) GetNamespace() string {
@@ -2836,7 +3718,7 @@ type ListWorkersResponse struct {
 
 func (x *ListWorkersResponse) Reset() {
 	*x = ListWorkersResponse{}
-	mi := &file_conclave_v1_inspect_proto_msgTypes[32]
+	mi := &file_conclave_v1_inspect_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2848,7 +3730,7 @@ func (x *ListWorkersResponse) String() string {
 func (*ListWorkersResponse) ProtoMessage() {}
 
 func (x *ListWorkersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_v1_inspect_proto_msgTypes[32]
+	mi := &file_conclave_v1_inspect_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2861,7 +3743,7 @@ func (x *ListWorkersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListWorkersResponse.ProtoReflect.Descriptor instead.
 func (*ListWorkersResponse) Descriptor() ([]byte, []int) {
-	return file_conclave_v1_inspect_proto_rawDescGZIP(), []int{32}
+	return file_conclave_v1_inspect_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *ListWorkersResponse) GetReadAt() *timestamppb.Timestamp {
@@ -2899,7 +3781,7 @@ type Worker struct {
 
 func (x *Worker) Reset() {
 	*x = Worker{}
-	mi := &file_conclave_v1_inspect_proto_msgTypes[33]
+	mi := &file_conclave_v1_inspect_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2911,7 +3793,7 @@ func (x *Worker) String() string {
 func (*Worker) ProtoMessage() {}
 
 func (x *Worker) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_v1_inspect_proto_msgTypes[33]
+	mi := &file_conclave_v1_inspect_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2924,7 +3806,7 @@ func (x *Worker) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Worker.ProtoReflect.Descriptor instead.
 func (*Worker) Descriptor() ([]byte, []int) {
-	return file_conclave_v1_inspect_proto_rawDescGZIP(), []int{33}
+	return file_conclave_v1_inspect_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *Worker) GetLeaseId() int64 {
@@ -2979,7 +3861,7 @@ type ListKeysRequest struct {
 
 func (x *ListKeysRequest) Reset() {
 	*x = ListKeysRequest{}
-	mi := &file_conclave_v1_inspect_proto_msgTypes[34]
+	mi := &file_conclave_v1_inspect_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2991,7 +3873,7 @@ func (x *ListKeysRequest) String() string {
 func (*ListKeysRequest) ProtoMessage() {}
 
 func (x *ListKeysRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_v1_inspect_proto_msgTypes[34]
+	mi := &file_conclave_v1_inspect_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3004,7 +3886,7 @@ func (x *ListKeysRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListKeysRequest.ProtoReflect.Descriptor instead.
 func (*ListKeysRequest) Descriptor() ([]byte, []int) {
-	return file_conclave_v1_inspect_proto_rawDescGZIP(), []int{34}
+	return file_conclave_v1_inspect_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *ListKeysRequest) GetNamespace() string {
@@ -3085,7 +3967,7 @@ type ListKeysResponse struct {
 
 func (x *ListKeysResponse) Reset() {
 	*x = ListKeysResponse{}
-	mi := &file_conclave_v1_inspect_proto_msgTypes[35]
+	mi := &file_conclave_v1_inspect_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3097,7 +3979,7 @@ func (x *ListKeysResponse) String() string {
 func (*ListKeysResponse) ProtoMessage() {}
 
 func (x *ListKeysResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_v1_inspect_proto_msgTypes[35]
+	mi := &file_conclave_v1_inspect_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3110,7 +3992,7 @@ func (x *ListKeysResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListKeysResponse.ProtoReflect.Descriptor instead.
 func (*ListKeysResponse) Descriptor() ([]byte, []int) {
-	return file_conclave_v1_inspect_proto_rawDescGZIP(), []int{35}
+	return file_conclave_v1_inspect_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *ListKeysResponse) GetReadAt() *timestamppb.Timestamp {
@@ -3154,7 +4036,7 @@ type KeyVersion struct {
 
 func (x *KeyVersion) Reset() {
 	*x = KeyVersion{}
-	mi := &file_conclave_v1_inspect_proto_msgTypes[36]
+	mi := &file_conclave_v1_inspect_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3166,7 +4048,7 @@ func (x *KeyVersion) String() string {
 func (*KeyVersion) ProtoMessage() {}
 
 func (x *KeyVersion) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_v1_inspect_proto_msgTypes[36]
+	mi := &file_conclave_v1_inspect_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3179,7 +4061,7 @@ func (x *KeyVersion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyVersion.ProtoReflect.Descriptor instead.
 func (*KeyVersion) Descriptor() ([]byte, []int) {
-	return file_conclave_v1_inspect_proto_rawDescGZIP(), []int{36}
+	return file_conclave_v1_inspect_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *KeyVersion) GetKv() *KeyValue {
@@ -3221,7 +4103,7 @@ type GetKeyHistoryRequest struct {
 
 func (x *GetKeyHistoryRequest) Reset() {
 	*x = GetKeyHistoryRequest{}
-	mi := &file_conclave_v1_inspect_proto_msgTypes[37]
+	mi := &file_conclave_v1_inspect_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3233,7 +4115,7 @@ func (x *GetKeyHistoryRequest) String() string {
 func (*GetKeyHistoryRequest) ProtoMessage() {}
 
 func (x *GetKeyHistoryRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_v1_inspect_proto_msgTypes[37]
+	mi := &file_conclave_v1_inspect_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3246,7 +4128,7 @@ func (x *GetKeyHistoryRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetKeyHistoryRequest.ProtoReflect.Descriptor instead.
 func (*GetKeyHistoryRequest) Descriptor() ([]byte, []int) {
-	return file_conclave_v1_inspect_proto_rawDescGZIP(), []int{37}
+	return file_conclave_v1_inspect_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *GetKeyHistoryRequest) GetNamespace() string {
@@ -3304,7 +4186,7 @@ type GetKeyHistoryResponse struct {
 
 func (x *GetKeyHistoryResponse) Reset() {
 	*x = GetKeyHistoryResponse{}
-	mi := &file_conclave_v1_inspect_proto_msgTypes[38]
+	mi := &file_conclave_v1_inspect_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3316,7 +4198,7 @@ func (x *GetKeyHistoryResponse) String() string {
 func (*GetKeyHistoryResponse) ProtoMessage() {}
 
 func (x *GetKeyHistoryResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_v1_inspect_proto_msgTypes[38]
+	mi := &file_conclave_v1_inspect_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3329,7 +4211,7 @@ func (x *GetKeyHistoryResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetKeyHistoryResponse.ProtoReflect.Descriptor instead.
 func (*GetKeyHistoryResponse) Descriptor() ([]byte, []int) {
-	return file_conclave_v1_inspect_proto_rawDescGZIP(), []int{38}
+	return file_conclave_v1_inspect_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *GetKeyHistoryResponse) GetRevision() int64 {
@@ -3368,7 +4250,7 @@ type GetClusterViewRequest struct {
 
 func (x *GetClusterViewRequest) Reset() {
 	*x = GetClusterViewRequest{}
-	mi := &file_conclave_v1_inspect_proto_msgTypes[39]
+	mi := &file_conclave_v1_inspect_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3380,7 +4262,7 @@ func (x *GetClusterViewRequest) String() string {
 func (*GetClusterViewRequest) ProtoMessage() {}
 
 func (x *GetClusterViewRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_v1_inspect_proto_msgTypes[39]
+	mi := &file_conclave_v1_inspect_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3393,7 +4275,7 @@ func (x *GetClusterViewRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetClusterViewRequest.ProtoReflect.Descriptor instead.
 func (*GetClusterViewRequest) Descriptor() ([]byte, []int) {
-	return file_conclave_v1_inspect_proto_rawDescGZIP(), []int{39}
+	return file_conclave_v1_inspect_proto_rawDescGZIP(), []int{48}
 }
 
 type GetClusterViewResponse struct {
@@ -3424,13 +4306,15 @@ type GetClusterViewResponse struct {
 	DiskReserves map[string]int64 `protobuf:"bytes,12,rep,name=disk_reserves,json=diskReserves,proto3" json:"disk_reserves,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
 	// The placed shards that have no quorum, although the cluster has one. Their namespaces are unavailable.
 	ShardsWithoutQuorum []uint64 `protobuf:"varint,13,rep,packed,name=shards_without_quorum,json=shardsWithoutQuorum,proto3" json:"shards_without_quorum,omitempty"`
-	unknownFields       protoimpl.UnknownFields
-	sizeCache           protoimpl.SizeCache
+	// Those of warnings that the overviews of their namespaces also report.
+	QuotaWarnings []string `protobuf:"bytes,14,rep,name=quota_warnings,json=quotaWarnings,proto3" json:"quota_warnings,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *GetClusterViewResponse) Reset() {
 	*x = GetClusterViewResponse{}
-	mi := &file_conclave_v1_inspect_proto_msgTypes[40]
+	mi := &file_conclave_v1_inspect_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3442,7 +4326,7 @@ func (x *GetClusterViewResponse) String() string {
 func (*GetClusterViewResponse) ProtoMessage() {}
 
 func (x *GetClusterViewResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_v1_inspect_proto_msgTypes[40]
+	mi := &file_conclave_v1_inspect_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3455,7 +4339,7 @@ func (x *GetClusterViewResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetClusterViewResponse.ProtoReflect.Descriptor instead.
 func (*GetClusterViewResponse) Descriptor() ([]byte, []int) {
-	return file_conclave_v1_inspect_proto_rawDescGZIP(), []int{40}
+	return file_conclave_v1_inspect_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *GetClusterViewResponse) GetNow() *timestamppb.Timestamp {
@@ -3549,6 +4433,13 @@ func (x *GetClusterViewResponse) GetShardsWithoutQuorum() []uint64 {
 	return nil
 }
 
+func (x *GetClusterViewResponse) GetQuotaWarnings() []string {
+	if x != nil {
+		return x.QuotaWarnings
+	}
+	return nil
+}
+
 // MemberView is a member and its own status, which is at most a second old.
 type MemberView struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
@@ -3574,7 +4465,7 @@ type MemberView struct {
 
 func (x *MemberView) Reset() {
 	*x = MemberView{}
-	mi := &file_conclave_v1_inspect_proto_msgTypes[41]
+	mi := &file_conclave_v1_inspect_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3586,7 +4477,7 @@ func (x *MemberView) String() string {
 func (*MemberView) ProtoMessage() {}
 
 func (x *MemberView) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_v1_inspect_proto_msgTypes[41]
+	mi := &file_conclave_v1_inspect_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3599,7 +4490,7 @@ func (x *MemberView) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MemberView.ProtoReflect.Descriptor instead.
 func (*MemberView) Descriptor() ([]byte, []int) {
-	return file_conclave_v1_inspect_proto_rawDescGZIP(), []int{41}
+	return file_conclave_v1_inspect_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *MemberView) GetMember() *Member {
@@ -3673,7 +4564,7 @@ type GetPermissionsRequest struct {
 
 func (x *GetPermissionsRequest) Reset() {
 	*x = GetPermissionsRequest{}
-	mi := &file_conclave_v1_inspect_proto_msgTypes[42]
+	mi := &file_conclave_v1_inspect_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3685,7 +4576,7 @@ func (x *GetPermissionsRequest) String() string {
 func (*GetPermissionsRequest) ProtoMessage() {}
 
 func (x *GetPermissionsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_v1_inspect_proto_msgTypes[42]
+	mi := &file_conclave_v1_inspect_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3698,7 +4589,7 @@ func (x *GetPermissionsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetPermissionsRequest.ProtoReflect.Descriptor instead.
 func (*GetPermissionsRequest) Descriptor() ([]byte, []int) {
-	return file_conclave_v1_inspect_proto_rawDescGZIP(), []int{42}
+	return file_conclave_v1_inspect_proto_rawDescGZIP(), []int{51}
 }
 
 type GetPermissionsResponse struct {
@@ -3717,7 +4608,7 @@ type GetPermissionsResponse struct {
 
 func (x *GetPermissionsResponse) Reset() {
 	*x = GetPermissionsResponse{}
-	mi := &file_conclave_v1_inspect_proto_msgTypes[43]
+	mi := &file_conclave_v1_inspect_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3729,7 +4620,7 @@ func (x *GetPermissionsResponse) String() string {
 func (*GetPermissionsResponse) ProtoMessage() {}
 
 func (x *GetPermissionsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_v1_inspect_proto_msgTypes[43]
+	mi := &file_conclave_v1_inspect_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3742,7 +4633,7 @@ func (x *GetPermissionsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetPermissionsResponse.ProtoReflect.Descriptor instead.
 func (*GetPermissionsResponse) Descriptor() ([]byte, []int) {
-	return file_conclave_v1_inspect_proto_rawDescGZIP(), []int{43}
+	return file_conclave_v1_inspect_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *GetPermissionsResponse) GetAuthEnabled() bool {
@@ -3787,7 +4678,7 @@ const file_conclave_v1_inspect_proto_rawDesc = "" +
 	"\x19conclave/v1/inspect.proto\x12\vconclave.v1\x1a\x16conclave/v1/auth.proto\x1a\x19conclave/v1/barrier.proto\x1a\x19conclave/v1/cluster.proto\x1a\x19conclave/v1/counter.proto\x1a\x1aconclave/v1/election.proto\x1a\x14conclave/v1/kv.proto\x1a\x17conclave/v1/lease.proto\x1a\x17conclave/v1/mutex.proto\x1a\x1bconclave/v1/partition.proto\x1a\x17conclave/v1/queue.proto\x1a\x16conclave/v1/rate.proto\x1a\x1aconclave/v1/registry.proto\x1a\x1aconclave/v1/schedule.proto\x1a\x17conclave/v1/types.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"P\n" +
 	"\vResourceRef\x12-\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\x19.conclave.v1.ResourceKindR\x04kind\x12\x12\n" +
-	"\x04name\x18\x02 \x01(\tR\x04name\"\x92\x05\n" +
+	"\x04name\x18\x02 \x01(\tR\x04name\"\xa6\x05\n" +
 	"\bResource\x12*\n" +
 	"\x03ref\x18\x01 \x01(\v2\x18.conclave.v1.ResourceRefR\x03ref\x12*\n" +
 	"\x05mutex\x18\x02 \x01(\v2\x12.conclave.v1.MutexH\x00R\x05mutex\x123\n" +
@@ -3802,7 +4693,8 @@ const file_conclave_v1_inspect_proto_rawDesc = "" +
 	" \x01(\v2\x1b.conclave.v1.ServiceSummaryH\x00R\aservice\x12.\n" +
 	"\asession\x18\v \x01(\v2\x12.conclave.v1.LeaseH\x00R\asession\x12\x18\n" +
 	"\aworkers\x18\f \x01(\x03R\aworkers\x12?\n" +
-	"\vpossessions\x18\r \x01(\v2\x1d.conclave.v1.PossessionCountsR\vpossessionsB\t\n" +
+	"\vpossessions\x18\r \x01(\v2\x1d.conclave.v1.PossessionCountsR\vpossessions\x12\x12\n" +
+	"\x04past\x18\x0e \x01(\bR\x04pastB\t\n" +
 	"\adetails\"^\n" +
 	"\x10PossessionCounts\x12\x16\n" +
 	"\x06grants\x18\x01 \x01(\x03R\x06grants\x12\x14\n" +
@@ -3892,7 +4784,7 @@ const file_conclave_v1_inspect_proto_rawDesc = "" +
 	"\x04name\x18\x03 \x01(\tR\x04name\x12\x12\n" +
 	"\x04part\x18\x04 \x01(\tR\x04part\x12\x1f\n" +
 	"\vallow_stale\x18\x05 \x01(\bR\n" +
-	"allowStale\"\x83\x02\n" +
+	"allowStale\"\xbb\x02\n" +
 	"\x0fExplainResponse\x123\n" +
 	"\aread_at\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\x06readAt\x12\x1a\n" +
 	"\brevision\x18\x02 \x01(\x03R\brevision\x123\n" +
@@ -3901,7 +4793,9 @@ const file_conclave_v1_inspect_proto_rawDesc = "" +
 	"\n" +
 	"restricted\x18\x05 \x01(\bR\n" +
 	"restricted\x12\x1c\n" +
-	"\ttruncated\x18\x06 \x01(\bR\ttruncated\"\xbd\x01\n" +
+	"\ttruncated\x18\x06 \x01(\bR\ttruncated\x126\n" +
+	"\vlast_change\x18\a \x01(\v2\x15.conclave.v1.SentenceR\n" +
+	"lastChange\"\xbd\x01\n" +
 	"\tWaitGraph\x12+\n" +
 	"\x05locks\x18\x01 \x03(\v2\x15.conclave.v1.LockNodeR\x05locks\x12*\n" +
 	"\x05waits\x18\x02 \x03(\v2\x14.conclave.v1.BlockedR\x05waits\x12#\n" +
@@ -3914,7 +4808,97 @@ const file_conclave_v1_inspect_proto_rawDesc = "" +
 	"\fwaited_since\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\vwaitedSince\x128\n" +
 	"\n" +
 	"usual_hold\x18\x04 \x01(\v2\x19.google.protobuf.DurationR\tusualHold\x12\x14\n" +
-	"\x05stuck\x18\x05 \x01(\bR\x05stuck\"D\n" +
+	"\x05stuck\x18\x05 \x01(\bR\x05stuck\"\xd6\x02\n" +
+	"\x11GetHistoryRequest\x12\x1c\n" +
+	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12-\n" +
+	"\x04kind\x18\x02 \x01(\x0e2\x19.conclave.v1.ResourceKindR\x04kind\x12\x12\n" +
+	"\x04name\x18\x03 \x01(\tR\x04name\x12\x12\n" +
+	"\x04part\x18\x04 \x01(\tR\x04part\x120\n" +
+	"\x05since\x18\x05 \x01(\v2\x1a.google.protobuf.TimestampR\x05since\x120\n" +
+	"\x05until\x18\x06 \x01(\v2\x1a.google.protobuf.TimestampR\x05until\x12\x12\n" +
+	"\x04lost\x18\a \x01(\bR\x04lost\x12\x14\n" +
+	"\x05limit\x18\b \x01(\x05R\x05limit\x12\x1d\n" +
+	"\n" +
+	"page_token\x18\t \x01(\tR\tpageToken\x12\x1f\n" +
+	"\vallow_stale\x18\n" +
+	" \x01(\bR\n" +
+	"allowStale\"\xc5\x01\n" +
+	"\x12GetHistoryResponse\x124\n" +
+	"\arecords\x18\x01 \x03(\v2\x1a.conclave.v1.HistoryRecordR\arecords\x12&\n" +
+	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\x121\n" +
+	"\bcoverage\x18\x03 \x01(\v2\x15.conclave.v1.CoverageR\bcoverage\x12\x1e\n" +
+	"\n" +
+	"restricted\x18\x04 \x01(\bR\n" +
+	"restricted\"\xf4\x05\n" +
+	"\rHistoryRecord\x123\n" +
+	"\x04type\x18\x01 \x01(\x0e2\x1f.conclave.v1.HistoryRecord.TypeR\x04type\x124\n" +
+	"\bresource\x18\x02 \x01(\v2\x18.conclave.v1.ResourceRefR\bresource\x12.\n" +
+	"\x04time\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\x04time\x12)\n" +
+	"\x06holder\x18\x04 \x01(\v2\x11.conclave.v1.CardR\x06holder\x12\x1f\n" +
+	"\vholder_user\x18\x05 \x01(\tR\n" +
+	"holderUser\x12\x19\n" +
+	"\blease_id\x18\x06 \x01(\x03R\aleaseId\x12\x14\n" +
+	"\x05token\x18\a \x01(\x03R\x05token\x121\n" +
+	"\x06waited\x18\b \x01(\v2\x19.google.protobuf.DurationR\x06waited\x12\x17\n" +
+	"\x04slot\x18\t \x01(\rH\x00R\x04slot\x88\x01\x01\x12\x1f\n" +
+	"\vinstance_id\x18\n" +
+	" \x01(\tR\n" +
+	"instanceId\x12\x18\n" +
+	"\aaddress\x18\v \x01(\tR\aaddress\x12;\n" +
+	"\n" +
+	"partitions\x18\f \x03(\v2\x1b.conclave.v1.PartitionRangeR\n" +
+	"partitions\x12\x14\n" +
+	"\x05cause\x18\r \x01(\tR\x05cause\x12\x16\n" +
+	"\x06reason\x18\x0e \x01(\tR\x06reason\x12\x14\n" +
+	"\x05actor\x18\x0f \x01(\tR\x05actor\x12\x12\n" +
+	"\x04user\x18\x10 \x01(\tR\x04user\x12\x12\n" +
+	"\x04lost\x18\x11 \x01(\bR\x04lost\x12/\n" +
+	"\x06totals\x18\x12 \x01(\v2\x17.conclave.v1.HoldTotalsR\x06totals\"a\n" +
+	"\x04Type\x12\x14\n" +
+	"\x10TYPE_UNSPECIFIED\x10\x00\x12\x10\n" +
+	"\fTYPE_CURRENT\x10\x01\x12\x0e\n" +
+	"\n" +
+	"TYPE_ENDED\x10\x02\x12\x0f\n" +
+	"\vTYPE_STATUS\x10\x03\x12\x10\n" +
+	"\fTYPE_SUMMARY\x10\x04B\a\n" +
+	"\x05_slot\"\x95\x02\n" +
+	"\n" +
+	"HoldTotals\x12\x14\n" +
+	"\x05count\x18\x01 \x01(\x03R\x05count\x12\x12\n" +
+	"\x04lost\x18\x02 \x01(\x03R\x04lost\x12-\n" +
+	"\x04held\x18\x03 \x01(\v2\x19.google.protobuf.DurationR\x04held\x12\x14\n" +
+	"\x05waits\x18\x04 \x01(\x03R\x05waits\x121\n" +
+	"\x06waited\x18\x05 \x01(\v2\x19.google.protobuf.DurationR\x06waited\x12<\n" +
+	"\flongest_wait\x18\x06 \x01(\v2\x19.google.protobuf.DurationR\vlongestWait\x12'\n" +
+	"\x0fseveral_holders\x18\a \x01(\bR\x0eseveralHolders\"\x95\x01\n" +
+	"\bCoverage\x12+\n" +
+	"\x06period\x18\x01 \x01(\v2\x13.conclave.v1.PeriodR\x06period\x12'\n" +
+	"\x04gaps\x18\x02 \x03(\v2\x13.conclave.v1.PeriodR\x04gaps\x123\n" +
+	"\n" +
+	"summarized\x18\x03 \x03(\v2\x13.conclave.v1.PeriodR\n" +
+	"summarized\"l\n" +
+	"\x06Period\x120\n" +
+	"\x05since\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\x05since\x120\n" +
+	"\x05until\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x05until\"\xec\x01\n" +
+	"\x19ListContendedLocksRequest\x12\x1c\n" +
+	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x120\n" +
+	"\x05since\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x05since\x120\n" +
+	"\x05until\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\x05until\x12\x16\n" +
+	"\x06offset\x18\x04 \x01(\x05R\x06offset\x12\x14\n" +
+	"\x05limit\x18\x05 \x01(\x05R\x05limit\x12\x1f\n" +
+	"\vallow_stale\x18\x06 \x01(\bR\n" +
+	"allowStale\"\xc2\x01\n" +
+	"\x1aListContendedLocksResponse\x120\n" +
+	"\x05locks\x18\x01 \x03(\v2\x1a.conclave.v1.ContendedLockR\x05locks\x12\x1f\n" +
+	"\vnext_offset\x18\x02 \x01(\x05R\n" +
+	"nextOffset\x121\n" +
+	"\bcoverage\x18\x03 \x01(\v2\x15.conclave.v1.CoverageR\bcoverage\x12\x1e\n" +
+	"\n" +
+	"restricted\x18\x04 \x01(\bR\n" +
+	"restricted\"T\n" +
+	"\rContendedLock\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12/\n" +
+	"\x06totals\x18\x02 \x01(\v2\x17.conclave.v1.HoldTotalsR\x06totals\"D\n" +
 	"\x10ListHoldsRequest\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\"\x84\x01\n" +
@@ -4051,7 +5035,7 @@ const file_conclave_v1_inspect_proto_rawDesc = "" +
 	"\bversions\x18\x02 \x03(\v2\x17.conclave.v1.KeyVersionR\bversions\x12\x12\n" +
 	"\x04more\x18\x03 \x01(\bR\x04more\x12-\n" +
 	"\x12compacted_revision\x18\x04 \x01(\x03R\x11compactedRevision\"\x17\n" +
-	"\x15GetClusterViewRequest\"\x9e\x05\n" +
+	"\x15GetClusterViewRequest\"\xc5\x05\n" +
 	"\x16GetClusterViewResponse\x12,\n" +
 	"\x03now\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\x03now\x12\x12\n" +
 	"\x04node\x18\x02 \x01(\tR\x04node\x12\x1d\n" +
@@ -4069,7 +5053,8 @@ const file_conclave_v1_inspect_proto_rawDesc = "" +
 	"lastBackup\x12*\n" +
 	"\x11last_backup_known\x18\v \x01(\bR\x0flastBackupKnown\x12Z\n" +
 	"\rdisk_reserves\x18\f \x03(\v25.conclave.v1.GetClusterViewResponse.DiskReservesEntryR\fdiskReserves\x122\n" +
-	"\x15shards_without_quorum\x18\r \x03(\x04R\x13shardsWithoutQuorum\x1a?\n" +
+	"\x15shards_without_quorum\x18\r \x03(\x04R\x13shardsWithoutQuorum\x12%\n" +
+	"\x0equota_warnings\x18\x0e \x03(\tR\rquotaWarnings\x1a?\n" +
 	"\x11DiskReservesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\"\xe3\x03\n" +
@@ -4113,11 +5098,15 @@ const file_conclave_v1_inspect_proto_rawDesc = "" +
 	"\rResourceOrder\x12\x1e\n" +
 	"\x1aRESOURCE_ORDER_UNSPECIFIED\x10\x00\x12\x17\n" +
 	"\x13RESOURCE_ORDER_LOAD\x10\x01\x12\x16\n" +
-	"\x12RESOURCE_ORDER_AGE\x10\x022\x8d\t\n" +
+	"\x12RESOURCE_ORDER_AGE\x10\x022\xcd\n" +
+	"\n" +
 	"\x0eInspectService\x12U\n" +
 	"\vGetOverview\x12\x1f.conclave.v1.GetOverviewRequest\x1a .conclave.v1.GetOverviewResponse\"\x03\x90\x02\x01\x12a\n" +
 	"\x0fSearchResources\x12#.conclave.v1.SearchResourcesRequest\x1a$.conclave.v1.SearchResourcesResponse\"\x03\x90\x02\x01\x12I\n" +
-	"\aExplain\x12\x1b.conclave.v1.ExplainRequest\x1a\x1c.conclave.v1.ExplainResponse\"\x03\x90\x02\x01\x12O\n" +
+	"\aExplain\x12\x1b.conclave.v1.ExplainRequest\x1a\x1c.conclave.v1.ExplainResponse\"\x03\x90\x02\x01\x12R\n" +
+	"\n" +
+	"GetHistory\x12\x1e.conclave.v1.GetHistoryRequest\x1a\x1f.conclave.v1.GetHistoryResponse\"\x03\x90\x02\x01\x12j\n" +
+	"\x12ListContendedLocks\x12&.conclave.v1.ListContendedLocksRequest\x1a'.conclave.v1.ListContendedLocksResponse\"\x03\x90\x02\x01\x12O\n" +
 	"\tListHolds\x12\x1d.conclave.v1.ListHoldsRequest\x1a\x1e.conclave.v1.ListHoldsResponse\"\x03\x90\x02\x01\x12a\n" +
 	"\x0fListPossessions\x12#.conclave.v1.ListPossessionsRequest\x1a$.conclave.v1.ListPossessionsResponse\"\x03\x90\x02\x01\x12O\n" +
 	"\tGetSeries\x12\x1d.conclave.v1.GetSeriesRequest\x1a\x1e.conclave.v1.GetSeriesResponse\"\x03\x90\x02\x01\x12R\n" +
@@ -4143,191 +5132,232 @@ func file_conclave_v1_inspect_proto_rawDescGZIP() []byte {
 	return file_conclave_v1_inspect_proto_rawDescData
 }
 
-var file_conclave_v1_inspect_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_conclave_v1_inspect_proto_msgTypes = make([]protoimpl.MessageInfo, 45)
+var file_conclave_v1_inspect_proto_enumTypes = make([]protoimpl.EnumInfo, 4)
+var file_conclave_v1_inspect_proto_msgTypes = make([]protoimpl.MessageInfo, 54)
 var file_conclave_v1_inspect_proto_goTypes = []any{
-	(ResourceKind)(0),               // 0: conclave.v1.ResourceKind
-	(ResourceOrder)(0),              // 1: conclave.v1.ResourceOrder
-	(Finding_Kind)(0),               // 2: conclave.v1.Finding.Kind
-	(*ResourceRef)(nil),             // 3: conclave.v1.ResourceRef
-	(*Resource)(nil),                // 4: conclave.v1.Resource
-	(*PossessionCounts)(nil),        // 5: conclave.v1.PossessionCounts
-	(*Sentence)(nil),                // 6: conclave.v1.Sentence
-	(*Phrase)(nil),                  // 7: conclave.v1.Phrase
-	(*CommandLine)(nil),             // 8: conclave.v1.CommandLine
-	(*GetOverviewRequest)(nil),      // 9: conclave.v1.GetOverviewRequest
-	(*GetOverviewResponse)(nil),     // 10: conclave.v1.GetOverviewResponse
-	(*ResourceCount)(nil),           // 11: conclave.v1.ResourceCount
-	(*Finding)(nil),                 // 12: conclave.v1.Finding
-	(*SearchResourcesRequest)(nil),  // 13: conclave.v1.SearchResourcesRequest
-	(*SearchResourcesResponse)(nil), // 14: conclave.v1.SearchResourcesResponse
-	(*ExplainRequest)(nil),          // 15: conclave.v1.ExplainRequest
-	(*ExplainResponse)(nil),         // 16: conclave.v1.ExplainResponse
-	(*WaitGraph)(nil),               // 17: conclave.v1.WaitGraph
-	(*LockNode)(nil),                // 18: conclave.v1.LockNode
-	(*ListHoldsRequest)(nil),        // 19: conclave.v1.ListHoldsRequest
-	(*ListHoldsResponse)(nil),       // 20: conclave.v1.ListHoldsResponse
-	(*EndedHold)(nil),               // 21: conclave.v1.EndedHold
-	(*ListPossessionsRequest)(nil),  // 22: conclave.v1.ListPossessionsRequest
-	(*ListPossessionsResponse)(nil), // 23: conclave.v1.ListPossessionsResponse
-	(*Possession)(nil),              // 24: conclave.v1.Possession
-	(*GetSeriesRequest)(nil),        // 25: conclave.v1.GetSeriesRequest
-	(*GetSeriesResponse)(nil),       // 26: conclave.v1.GetSeriesResponse
-	(*Series)(nil),                  // 27: conclave.v1.Series
-	(*JobPosition)(nil),             // 28: conclave.v1.JobPosition
-	(*SearchJobsRequest)(nil),       // 29: conclave.v1.SearchJobsRequest
-	(*SearchJobsResponse)(nil),      // 30: conclave.v1.SearchJobsResponse
-	(*GroupDeadJobsRequest)(nil),    // 31: conclave.v1.GroupDeadJobsRequest
-	(*GroupDeadJobsResponse)(nil),   // 32: conclave.v1.GroupDeadJobsResponse
-	(*JobErrorGroup)(nil),           // 33: conclave.v1.JobErrorGroup
-	(*ListWorkersRequest)(nil),      // 34: conclave.v1.ListWorkersRequest
-	(*ListWorkersResponse)(nil),     // 35: conclave.v1.ListWorkersResponse
-	(*Worker)(nil),                  // 36: conclave.v1.Worker
-	(*ListKeysRequest)(nil),         // 37: conclave.v1.ListKeysRequest
-	(*ListKeysResponse)(nil),        // 38: conclave.v1.ListKeysResponse
-	(*KeyVersion)(nil),              // 39: conclave.v1.KeyVersion
-	(*GetKeyHistoryRequest)(nil),    // 40: conclave.v1.GetKeyHistoryRequest
-	(*GetKeyHistoryResponse)(nil),   // 41: conclave.v1.GetKeyHistoryResponse
-	(*GetClusterViewRequest)(nil),   // 42: conclave.v1.GetClusterViewRequest
-	(*GetClusterViewResponse)(nil),  // 43: conclave.v1.GetClusterViewResponse
-	(*MemberView)(nil),              // 44: conclave.v1.MemberView
-	(*GetPermissionsRequest)(nil),   // 45: conclave.v1.GetPermissionsRequest
-	(*GetPermissionsResponse)(nil),  // 46: conclave.v1.GetPermissionsResponse
-	nil,                             // 47: conclave.v1.GetClusterViewResponse.DiskReservesEntry
-	(*Mutex)(nil),                   // 48: conclave.v1.Mutex
-	(*Election)(nil),                // 49: conclave.v1.Election
-	(*QueueStats)(nil),              // 50: conclave.v1.QueueStats
-	(*Schedule)(nil),                // 51: conclave.v1.Schedule
-	(*RateState)(nil),               // 52: conclave.v1.RateState
-	(*Counter)(nil),                 // 53: conclave.v1.Counter
-	(*Barrier)(nil),                 // 54: conclave.v1.Barrier
-	(*Group)(nil),                   // 55: conclave.v1.Group
-	(*ServiceSummary)(nil),          // 56: conclave.v1.ServiceSummary
-	(*Lease)(nil),                   // 57: conclave.v1.Lease
-	(*Card)(nil),                    // 58: conclave.v1.Card
-	(*timestamppb.Timestamp)(nil),   // 59: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),     // 60: google.protobuf.Duration
-	(*Blocked)(nil),                 // 61: conclave.v1.Blocked
-	(JobState)(0),                   // 62: conclave.v1.JobState
-	(*Job)(nil),                     // 63: conclave.v1.Job
-	(*Value)(nil),                   // 64: conclave.v1.Value
-	(*KeyValue)(nil),                // 65: conclave.v1.KeyValue
-	(*ShardStatus)(nil),             // 66: conclave.v1.ShardStatus
-	(*Member)(nil),                  // 67: conclave.v1.Member
-	(*Permission)(nil),              // 68: conclave.v1.Permission
+	(ResourceKind)(0),                  // 0: conclave.v1.ResourceKind
+	(ResourceOrder)(0),                 // 1: conclave.v1.ResourceOrder
+	(Finding_Kind)(0),                  // 2: conclave.v1.Finding.Kind
+	(HistoryRecord_Type)(0),            // 3: conclave.v1.HistoryRecord.Type
+	(*ResourceRef)(nil),                // 4: conclave.v1.ResourceRef
+	(*Resource)(nil),                   // 5: conclave.v1.Resource
+	(*PossessionCounts)(nil),           // 6: conclave.v1.PossessionCounts
+	(*Sentence)(nil),                   // 7: conclave.v1.Sentence
+	(*Phrase)(nil),                     // 8: conclave.v1.Phrase
+	(*CommandLine)(nil),                // 9: conclave.v1.CommandLine
+	(*GetOverviewRequest)(nil),         // 10: conclave.v1.GetOverviewRequest
+	(*GetOverviewResponse)(nil),        // 11: conclave.v1.GetOverviewResponse
+	(*ResourceCount)(nil),              // 12: conclave.v1.ResourceCount
+	(*Finding)(nil),                    // 13: conclave.v1.Finding
+	(*SearchResourcesRequest)(nil),     // 14: conclave.v1.SearchResourcesRequest
+	(*SearchResourcesResponse)(nil),    // 15: conclave.v1.SearchResourcesResponse
+	(*ExplainRequest)(nil),             // 16: conclave.v1.ExplainRequest
+	(*ExplainResponse)(nil),            // 17: conclave.v1.ExplainResponse
+	(*WaitGraph)(nil),                  // 18: conclave.v1.WaitGraph
+	(*LockNode)(nil),                   // 19: conclave.v1.LockNode
+	(*GetHistoryRequest)(nil),          // 20: conclave.v1.GetHistoryRequest
+	(*GetHistoryResponse)(nil),         // 21: conclave.v1.GetHistoryResponse
+	(*HistoryRecord)(nil),              // 22: conclave.v1.HistoryRecord
+	(*HoldTotals)(nil),                 // 23: conclave.v1.HoldTotals
+	(*Coverage)(nil),                   // 24: conclave.v1.Coverage
+	(*Period)(nil),                     // 25: conclave.v1.Period
+	(*ListContendedLocksRequest)(nil),  // 26: conclave.v1.ListContendedLocksRequest
+	(*ListContendedLocksResponse)(nil), // 27: conclave.v1.ListContendedLocksResponse
+	(*ContendedLock)(nil),              // 28: conclave.v1.ContendedLock
+	(*ListHoldsRequest)(nil),           // 29: conclave.v1.ListHoldsRequest
+	(*ListHoldsResponse)(nil),          // 30: conclave.v1.ListHoldsResponse
+	(*EndedHold)(nil),                  // 31: conclave.v1.EndedHold
+	(*ListPossessionsRequest)(nil),     // 32: conclave.v1.ListPossessionsRequest
+	(*ListPossessionsResponse)(nil),    // 33: conclave.v1.ListPossessionsResponse
+	(*Possession)(nil),                 // 34: conclave.v1.Possession
+	(*GetSeriesRequest)(nil),           // 35: conclave.v1.GetSeriesRequest
+	(*GetSeriesResponse)(nil),          // 36: conclave.v1.GetSeriesResponse
+	(*Series)(nil),                     // 37: conclave.v1.Series
+	(*JobPosition)(nil),                // 38: conclave.v1.JobPosition
+	(*SearchJobsRequest)(nil),          // 39: conclave.v1.SearchJobsRequest
+	(*SearchJobsResponse)(nil),         // 40: conclave.v1.SearchJobsResponse
+	(*GroupDeadJobsRequest)(nil),       // 41: conclave.v1.GroupDeadJobsRequest
+	(*GroupDeadJobsResponse)(nil),      // 42: conclave.v1.GroupDeadJobsResponse
+	(*JobErrorGroup)(nil),              // 43: conclave.v1.JobErrorGroup
+	(*ListWorkersRequest)(nil),         // 44: conclave.v1.ListWorkersRequest
+	(*ListWorkersResponse)(nil),        // 45: conclave.v1.ListWorkersResponse
+	(*Worker)(nil),                     // 46: conclave.v1.Worker
+	(*ListKeysRequest)(nil),            // 47: conclave.v1.ListKeysRequest
+	(*ListKeysResponse)(nil),           // 48: conclave.v1.ListKeysResponse
+	(*KeyVersion)(nil),                 // 49: conclave.v1.KeyVersion
+	(*GetKeyHistoryRequest)(nil),       // 50: conclave.v1.GetKeyHistoryRequest
+	(*GetKeyHistoryResponse)(nil),      // 51: conclave.v1.GetKeyHistoryResponse
+	(*GetClusterViewRequest)(nil),      // 52: conclave.v1.GetClusterViewRequest
+	(*GetClusterViewResponse)(nil),     // 53: conclave.v1.GetClusterViewResponse
+	(*MemberView)(nil),                 // 54: conclave.v1.MemberView
+	(*GetPermissionsRequest)(nil),      // 55: conclave.v1.GetPermissionsRequest
+	(*GetPermissionsResponse)(nil),     // 56: conclave.v1.GetPermissionsResponse
+	nil,                                // 57: conclave.v1.GetClusterViewResponse.DiskReservesEntry
+	(*Mutex)(nil),                      // 58: conclave.v1.Mutex
+	(*Election)(nil),                   // 59: conclave.v1.Election
+	(*QueueStats)(nil),                 // 60: conclave.v1.QueueStats
+	(*Schedule)(nil),                   // 61: conclave.v1.Schedule
+	(*RateState)(nil),                  // 62: conclave.v1.RateState
+	(*Counter)(nil),                    // 63: conclave.v1.Counter
+	(*Barrier)(nil),                    // 64: conclave.v1.Barrier
+	(*Group)(nil),                      // 65: conclave.v1.Group
+	(*ServiceSummary)(nil),             // 66: conclave.v1.ServiceSummary
+	(*Lease)(nil),                      // 67: conclave.v1.Lease
+	(*Card)(nil),                       // 68: conclave.v1.Card
+	(*timestamppb.Timestamp)(nil),      // 69: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),        // 70: google.protobuf.Duration
+	(*Blocked)(nil),                    // 71: conclave.v1.Blocked
+	(*PartitionRange)(nil),             // 72: conclave.v1.PartitionRange
+	(JobState)(0),                      // 73: conclave.v1.JobState
+	(*Job)(nil),                        // 74: conclave.v1.Job
+	(*Value)(nil),                      // 75: conclave.v1.Value
+	(*KeyValue)(nil),                   // 76: conclave.v1.KeyValue
+	(*ShardStatus)(nil),                // 77: conclave.v1.ShardStatus
+	(*Member)(nil),                     // 78: conclave.v1.Member
+	(*Permission)(nil),                 // 79: conclave.v1.Permission
 }
 var file_conclave_v1_inspect_proto_depIdxs = []int32{
-	0,  // 0: conclave.v1.ResourceRef.kind:type_name -> conclave.v1.ResourceKind
-	3,  // 1: conclave.v1.Resource.ref:type_name -> conclave.v1.ResourceRef
-	48, // 2: conclave.v1.Resource.mutex:type_name -> conclave.v1.Mutex
-	49, // 3: conclave.v1.Resource.election:type_name -> conclave.v1.Election
-	50, // 4: conclave.v1.Resource.queue:type_name -> conclave.v1.QueueStats
-	51, // 5: conclave.v1.Resource.schedule:type_name -> conclave.v1.Schedule
-	52, // 6: conclave.v1.Resource.rate:type_name -> conclave.v1.RateState
-	53, // 7: conclave.v1.Resource.counter:type_name -> conclave.v1.Counter
-	54, // 8: conclave.v1.Resource.barrier:type_name -> conclave.v1.Barrier
-	55, // 9: conclave.v1.Resource.partition:type_name -> conclave.v1.Group
-	56, // 10: conclave.v1.Resource.service:type_name -> conclave.v1.ServiceSummary
-	57, // 11: conclave.v1.Resource.session:type_name -> conclave.v1.Lease
-	5,  // 12: conclave.v1.Resource.possessions:type_name -> conclave.v1.PossessionCounts
-	7,  // 13: conclave.v1.Sentence.phrases:type_name -> conclave.v1.Phrase
-	3,  // 14: conclave.v1.Phrase.resource:type_name -> conclave.v1.ResourceRef
-	58, // 15: conclave.v1.Phrase.holder:type_name -> conclave.v1.Card
-	59, // 16: conclave.v1.Phrase.time:type_name -> google.protobuf.Timestamp
-	60, // 17: conclave.v1.Phrase.duration:type_name -> google.protobuf.Duration
-	8,  // 18: conclave.v1.Phrase.command:type_name -> conclave.v1.CommandLine
-	59, // 19: conclave.v1.GetOverviewResponse.read_at:type_name -> google.protobuf.Timestamp
-	11, // 20: conclave.v1.GetOverviewResponse.counts:type_name -> conclave.v1.ResourceCount
-	12, // 21: conclave.v1.GetOverviewResponse.findings:type_name -> conclave.v1.Finding
-	18, // 22: conclave.v1.GetOverviewResponse.locks:type_name -> conclave.v1.LockNode
-	4,  // 23: conclave.v1.GetOverviewResponse.queues:type_name -> conclave.v1.Resource
-	0,  // 24: conclave.v1.ResourceCount.kind:type_name -> conclave.v1.ResourceKind
-	2,  // 25: conclave.v1.Finding.kind:type_name -> conclave.v1.Finding.Kind
-	3,  // 26: conclave.v1.Finding.resource:type_name -> conclave.v1.ResourceRef
-	6,  // 27: conclave.v1.Finding.summary:type_name -> conclave.v1.Sentence
-	6,  // 28: conclave.v1.Finding.detail:type_name -> conclave.v1.Sentence
-	59, // 29: conclave.v1.Finding.since:type_name -> google.protobuf.Timestamp
-	0,  // 30: conclave.v1.SearchResourcesRequest.kind:type_name -> conclave.v1.ResourceKind
-	1,  // 31: conclave.v1.SearchResourcesRequest.order_by:type_name -> conclave.v1.ResourceOrder
-	59, // 32: conclave.v1.SearchResourcesResponse.read_at:type_name -> google.protobuf.Timestamp
-	4,  // 33: conclave.v1.SearchResourcesResponse.resources:type_name -> conclave.v1.Resource
-	0,  // 34: conclave.v1.ExplainRequest.kind:type_name -> conclave.v1.ResourceKind
-	59, // 35: conclave.v1.ExplainResponse.read_at:type_name -> google.protobuf.Timestamp
-	6,  // 36: conclave.v1.ExplainResponse.sentences:type_name -> conclave.v1.Sentence
-	17, // 37: conclave.v1.ExplainResponse.graph:type_name -> conclave.v1.WaitGraph
-	18, // 38: conclave.v1.WaitGraph.locks:type_name -> conclave.v1.LockNode
-	61, // 39: conclave.v1.WaitGraph.waits:type_name -> conclave.v1.Blocked
-	48, // 40: conclave.v1.LockNode.mutex:type_name -> conclave.v1.Mutex
-	59, // 41: conclave.v1.LockNode.waited_since:type_name -> google.protobuf.Timestamp
-	60, // 42: conclave.v1.LockNode.usual_hold:type_name -> google.protobuf.Duration
-	21, // 43: conclave.v1.ListHoldsResponse.holds:type_name -> conclave.v1.EndedHold
-	59, // 44: conclave.v1.ListHoldsResponse.recorded_since:type_name -> google.protobuf.Timestamp
-	58, // 45: conclave.v1.EndedHold.card:type_name -> conclave.v1.Card
-	59, // 46: conclave.v1.EndedHold.ended:type_name -> google.protobuf.Timestamp
-	57, // 47: conclave.v1.ListPossessionsResponse.session:type_name -> conclave.v1.Lease
-	24, // 48: conclave.v1.ListPossessionsResponse.possessions:type_name -> conclave.v1.Possession
-	3,  // 49: conclave.v1.Possession.resource:type_name -> conclave.v1.ResourceRef
-	59, // 50: conclave.v1.GetSeriesResponse.end:type_name -> google.protobuf.Timestamp
-	60, // 51: conclave.v1.GetSeriesResponse.step:type_name -> google.protobuf.Duration
-	27, // 52: conclave.v1.GetSeriesResponse.series:type_name -> conclave.v1.Series
-	62, // 53: conclave.v1.SearchJobsRequest.state:type_name -> conclave.v1.JobState
-	28, // 54: conclave.v1.SearchJobsRequest.after:type_name -> conclave.v1.JobPosition
-	59, // 55: conclave.v1.SearchJobsResponse.read_at:type_name -> google.protobuf.Timestamp
-	63, // 56: conclave.v1.SearchJobsResponse.jobs:type_name -> conclave.v1.Job
-	28, // 57: conclave.v1.SearchJobsResponse.next:type_name -> conclave.v1.JobPosition
-	59, // 58: conclave.v1.GroupDeadJobsResponse.read_at:type_name -> google.protobuf.Timestamp
-	33, // 59: conclave.v1.GroupDeadJobsResponse.groups:type_name -> conclave.v1.JobErrorGroup
-	59, // 60: conclave.v1.JobErrorGroup.first:type_name -> google.protobuf.Timestamp
-	59, // 61: conclave.v1.JobErrorGroup.last:type_name -> google.protobuf.Timestamp
-	59, // 62: conclave.v1.ListWorkersResponse.read_at:type_name -> google.protobuf.Timestamp
-	36, // 63: conclave.v1.ListWorkersResponse.workers:type_name -> conclave.v1.Worker
-	58, // 64: conclave.v1.Worker.card:type_name -> conclave.v1.Card
-	59, // 65: conclave.v1.ListKeysResponse.read_at:type_name -> google.protobuf.Timestamp
-	64, // 66: conclave.v1.ListKeysResponse.folders:type_name -> conclave.v1.Value
-	39, // 67: conclave.v1.ListKeysResponse.keys:type_name -> conclave.v1.KeyVersion
-	65, // 68: conclave.v1.KeyVersion.kv:type_name -> conclave.v1.KeyValue
-	39, // 69: conclave.v1.GetKeyHistoryResponse.versions:type_name -> conclave.v1.KeyVersion
-	59, // 70: conclave.v1.GetClusterViewResponse.now:type_name -> google.protobuf.Timestamp
-	44, // 71: conclave.v1.GetClusterViewResponse.members:type_name -> conclave.v1.MemberView
-	66, // 72: conclave.v1.GetClusterViewResponse.shards:type_name -> conclave.v1.ShardStatus
-	59, // 73: conclave.v1.GetClusterViewResponse.last_backup:type_name -> google.protobuf.Timestamp
-	47, // 74: conclave.v1.GetClusterViewResponse.disk_reserves:type_name -> conclave.v1.GetClusterViewResponse.DiskReservesEntry
-	67, // 75: conclave.v1.MemberView.member:type_name -> conclave.v1.Member
-	66, // 76: conclave.v1.MemberView.shards:type_name -> conclave.v1.ShardStatus
-	60, // 77: conclave.v1.MemberView.uptime:type_name -> google.protobuf.Duration
-	60, // 78: conclave.v1.MemberView.learner_lag:type_name -> google.protobuf.Duration
-	68, // 79: conclave.v1.GetPermissionsResponse.permissions:type_name -> conclave.v1.Permission
-	9,  // 80: conclave.v1.InspectService.GetOverview:input_type -> conclave.v1.GetOverviewRequest
-	13, // 81: conclave.v1.InspectService.SearchResources:input_type -> conclave.v1.SearchResourcesRequest
-	15, // 82: conclave.v1.InspectService.Explain:input_type -> conclave.v1.ExplainRequest
-	19, // 83: conclave.v1.InspectService.ListHolds:input_type -> conclave.v1.ListHoldsRequest
-	22, // 84: conclave.v1.InspectService.ListPossessions:input_type -> conclave.v1.ListPossessionsRequest
-	25, // 85: conclave.v1.InspectService.GetSeries:input_type -> conclave.v1.GetSeriesRequest
-	29, // 86: conclave.v1.InspectService.SearchJobs:input_type -> conclave.v1.SearchJobsRequest
-	31, // 87: conclave.v1.InspectService.GroupDeadJobs:input_type -> conclave.v1.GroupDeadJobsRequest
-	34, // 88: conclave.v1.InspectService.ListWorkers:input_type -> conclave.v1.ListWorkersRequest
-	37, // 89: conclave.v1.InspectService.ListKeys:input_type -> conclave.v1.ListKeysRequest
-	40, // 90: conclave.v1.InspectService.GetKeyHistory:input_type -> conclave.v1.GetKeyHistoryRequest
-	42, // 91: conclave.v1.InspectService.GetClusterView:input_type -> conclave.v1.GetClusterViewRequest
-	45, // 92: conclave.v1.InspectService.GetPermissions:input_type -> conclave.v1.GetPermissionsRequest
-	10, // 93: conclave.v1.InspectService.GetOverview:output_type -> conclave.v1.GetOverviewResponse
-	14, // 94: conclave.v1.InspectService.SearchResources:output_type -> conclave.v1.SearchResourcesResponse
-	16, // 95: conclave.v1.InspectService.Explain:output_type -> conclave.v1.ExplainResponse
-	20, // 96: conclave.v1.InspectService.ListHolds:output_type -> conclave.v1.ListHoldsResponse
-	23, // 97: conclave.v1.InspectService.ListPossessions:output_type -> conclave.v1.ListPossessionsResponse
-	26, // 98: conclave.v1.InspectService.GetSeries:output_type -> conclave.v1.GetSeriesResponse
-	30, // 99: conclave.v1.InspectService.SearchJobs:output_type -> conclave.v1.SearchJobsResponse
-	32, // 100: conclave.v1.InspectService.GroupDeadJobs:output_type -> conclave.v1.GroupDeadJobsResponse
-	35, // 101: conclave.v1.InspectService.ListWorkers:output_type -> conclave.v1.ListWorkersResponse
-	38, // 102: conclave.v1.InspectService.ListKeys:output_type -> conclave.v1.ListKeysResponse
-	41, // 103: conclave.v1.InspectService.GetKeyHistory:output_type -> conclave.v1.GetKeyHistoryResponse
-	43, // 104: conclave.v1.InspectService.GetClusterView:output_type -> conclave.v1.GetClusterViewResponse
-	46, // 105: conclave.v1.InspectService.GetPermissions:output_type -> conclave.v1.GetPermissionsResponse
-	93, // [93:106] is the sub-list for method output_type
-	80, // [80:93] is the sub-list for method input_type
-	80, // [80:80] is the sub-list for extension type_name
-	80, // [80:80] is the sub-list for extension extendee
-	0,  // [0:80] is the sub-list for field type_name
+	0,   // 0: conclave.v1.ResourceRef.kind:type_name -> conclave.v1.ResourceKind
+	4,   // 1: conclave.v1.Resource.ref:type_name -> conclave.v1.ResourceRef
+	58,  // 2: conclave.v1.Resource.mutex:type_name -> conclave.v1.Mutex
+	59,  // 3: conclave.v1.Resource.election:type_name -> conclave.v1.Election
+	60,  // 4: conclave.v1.Resource.queue:type_name -> conclave.v1.QueueStats
+	61,  // 5: conclave.v1.Resource.schedule:type_name -> conclave.v1.Schedule
+	62,  // 6: conclave.v1.Resource.rate:type_name -> conclave.v1.RateState
+	63,  // 7: conclave.v1.Resource.counter:type_name -> conclave.v1.Counter
+	64,  // 8: conclave.v1.Resource.barrier:type_name -> conclave.v1.Barrier
+	65,  // 9: conclave.v1.Resource.partition:type_name -> conclave.v1.Group
+	66,  // 10: conclave.v1.Resource.service:type_name -> conclave.v1.ServiceSummary
+	67,  // 11: conclave.v1.Resource.session:type_name -> conclave.v1.Lease
+	6,   // 12: conclave.v1.Resource.possessions:type_name -> conclave.v1.PossessionCounts
+	8,   // 13: conclave.v1.Sentence.phrases:type_name -> conclave.v1.Phrase
+	4,   // 14: conclave.v1.Phrase.resource:type_name -> conclave.v1.ResourceRef
+	68,  // 15: conclave.v1.Phrase.holder:type_name -> conclave.v1.Card
+	69,  // 16: conclave.v1.Phrase.time:type_name -> google.protobuf.Timestamp
+	70,  // 17: conclave.v1.Phrase.duration:type_name -> google.protobuf.Duration
+	9,   // 18: conclave.v1.Phrase.command:type_name -> conclave.v1.CommandLine
+	69,  // 19: conclave.v1.GetOverviewResponse.read_at:type_name -> google.protobuf.Timestamp
+	12,  // 20: conclave.v1.GetOverviewResponse.counts:type_name -> conclave.v1.ResourceCount
+	13,  // 21: conclave.v1.GetOverviewResponse.findings:type_name -> conclave.v1.Finding
+	19,  // 22: conclave.v1.GetOverviewResponse.locks:type_name -> conclave.v1.LockNode
+	5,   // 23: conclave.v1.GetOverviewResponse.queues:type_name -> conclave.v1.Resource
+	0,   // 24: conclave.v1.ResourceCount.kind:type_name -> conclave.v1.ResourceKind
+	2,   // 25: conclave.v1.Finding.kind:type_name -> conclave.v1.Finding.Kind
+	4,   // 26: conclave.v1.Finding.resource:type_name -> conclave.v1.ResourceRef
+	7,   // 27: conclave.v1.Finding.summary:type_name -> conclave.v1.Sentence
+	7,   // 28: conclave.v1.Finding.detail:type_name -> conclave.v1.Sentence
+	69,  // 29: conclave.v1.Finding.since:type_name -> google.protobuf.Timestamp
+	0,   // 30: conclave.v1.SearchResourcesRequest.kind:type_name -> conclave.v1.ResourceKind
+	1,   // 31: conclave.v1.SearchResourcesRequest.order_by:type_name -> conclave.v1.ResourceOrder
+	69,  // 32: conclave.v1.SearchResourcesResponse.read_at:type_name -> google.protobuf.Timestamp
+	5,   // 33: conclave.v1.SearchResourcesResponse.resources:type_name -> conclave.v1.Resource
+	0,   // 34: conclave.v1.ExplainRequest.kind:type_name -> conclave.v1.ResourceKind
+	69,  // 35: conclave.v1.ExplainResponse.read_at:type_name -> google.protobuf.Timestamp
+	7,   // 36: conclave.v1.ExplainResponse.sentences:type_name -> conclave.v1.Sentence
+	18,  // 37: conclave.v1.ExplainResponse.graph:type_name -> conclave.v1.WaitGraph
+	7,   // 38: conclave.v1.ExplainResponse.last_change:type_name -> conclave.v1.Sentence
+	19,  // 39: conclave.v1.WaitGraph.locks:type_name -> conclave.v1.LockNode
+	71,  // 40: conclave.v1.WaitGraph.waits:type_name -> conclave.v1.Blocked
+	58,  // 41: conclave.v1.LockNode.mutex:type_name -> conclave.v1.Mutex
+	69,  // 42: conclave.v1.LockNode.waited_since:type_name -> google.protobuf.Timestamp
+	70,  // 43: conclave.v1.LockNode.usual_hold:type_name -> google.protobuf.Duration
+	0,   // 44: conclave.v1.GetHistoryRequest.kind:type_name -> conclave.v1.ResourceKind
+	69,  // 45: conclave.v1.GetHistoryRequest.since:type_name -> google.protobuf.Timestamp
+	69,  // 46: conclave.v1.GetHistoryRequest.until:type_name -> google.protobuf.Timestamp
+	22,  // 47: conclave.v1.GetHistoryResponse.records:type_name -> conclave.v1.HistoryRecord
+	24,  // 48: conclave.v1.GetHistoryResponse.coverage:type_name -> conclave.v1.Coverage
+	3,   // 49: conclave.v1.HistoryRecord.type:type_name -> conclave.v1.HistoryRecord.Type
+	4,   // 50: conclave.v1.HistoryRecord.resource:type_name -> conclave.v1.ResourceRef
+	69,  // 51: conclave.v1.HistoryRecord.time:type_name -> google.protobuf.Timestamp
+	68,  // 52: conclave.v1.HistoryRecord.holder:type_name -> conclave.v1.Card
+	70,  // 53: conclave.v1.HistoryRecord.waited:type_name -> google.protobuf.Duration
+	72,  // 54: conclave.v1.HistoryRecord.partitions:type_name -> conclave.v1.PartitionRange
+	23,  // 55: conclave.v1.HistoryRecord.totals:type_name -> conclave.v1.HoldTotals
+	70,  // 56: conclave.v1.HoldTotals.held:type_name -> google.protobuf.Duration
+	70,  // 57: conclave.v1.HoldTotals.waited:type_name -> google.protobuf.Duration
+	70,  // 58: conclave.v1.HoldTotals.longest_wait:type_name -> google.protobuf.Duration
+	25,  // 59: conclave.v1.Coverage.period:type_name -> conclave.v1.Period
+	25,  // 60: conclave.v1.Coverage.gaps:type_name -> conclave.v1.Period
+	25,  // 61: conclave.v1.Coverage.summarized:type_name -> conclave.v1.Period
+	69,  // 62: conclave.v1.Period.since:type_name -> google.protobuf.Timestamp
+	69,  // 63: conclave.v1.Period.until:type_name -> google.protobuf.Timestamp
+	69,  // 64: conclave.v1.ListContendedLocksRequest.since:type_name -> google.protobuf.Timestamp
+	69,  // 65: conclave.v1.ListContendedLocksRequest.until:type_name -> google.protobuf.Timestamp
+	28,  // 66: conclave.v1.ListContendedLocksResponse.locks:type_name -> conclave.v1.ContendedLock
+	24,  // 67: conclave.v1.ListContendedLocksResponse.coverage:type_name -> conclave.v1.Coverage
+	23,  // 68: conclave.v1.ContendedLock.totals:type_name -> conclave.v1.HoldTotals
+	31,  // 69: conclave.v1.ListHoldsResponse.holds:type_name -> conclave.v1.EndedHold
+	69,  // 70: conclave.v1.ListHoldsResponse.recorded_since:type_name -> google.protobuf.Timestamp
+	68,  // 71: conclave.v1.EndedHold.card:type_name -> conclave.v1.Card
+	69,  // 72: conclave.v1.EndedHold.ended:type_name -> google.protobuf.Timestamp
+	67,  // 73: conclave.v1.ListPossessionsResponse.session:type_name -> conclave.v1.Lease
+	34,  // 74: conclave.v1.ListPossessionsResponse.possessions:type_name -> conclave.v1.Possession
+	4,   // 75: conclave.v1.Possession.resource:type_name -> conclave.v1.ResourceRef
+	69,  // 76: conclave.v1.GetSeriesResponse.end:type_name -> google.protobuf.Timestamp
+	70,  // 77: conclave.v1.GetSeriesResponse.step:type_name -> google.protobuf.Duration
+	37,  // 78: conclave.v1.GetSeriesResponse.series:type_name -> conclave.v1.Series
+	73,  // 79: conclave.v1.SearchJobsRequest.state:type_name -> conclave.v1.JobState
+	38,  // 80: conclave.v1.SearchJobsRequest.after:type_name -> conclave.v1.JobPosition
+	69,  // 81: conclave.v1.SearchJobsResponse.read_at:type_name -> google.protobuf.Timestamp
+	74,  // 82: conclave.v1.SearchJobsResponse.jobs:type_name -> conclave.v1.Job
+	38,  // 83: conclave.v1.SearchJobsResponse.next:type_name -> conclave.v1.JobPosition
+	69,  // 84: conclave.v1.GroupDeadJobsResponse.read_at:type_name -> google.protobuf.Timestamp
+	43,  // 85: conclave.v1.GroupDeadJobsResponse.groups:type_name -> conclave.v1.JobErrorGroup
+	69,  // 86: conclave.v1.JobErrorGroup.first:type_name -> google.protobuf.Timestamp
+	69,  // 87: conclave.v1.JobErrorGroup.last:type_name -> google.protobuf.Timestamp
+	69,  // 88: conclave.v1.ListWorkersResponse.read_at:type_name -> google.protobuf.Timestamp
+	46,  // 89: conclave.v1.ListWorkersResponse.workers:type_name -> conclave.v1.Worker
+	68,  // 90: conclave.v1.Worker.card:type_name -> conclave.v1.Card
+	69,  // 91: conclave.v1.ListKeysResponse.read_at:type_name -> google.protobuf.Timestamp
+	75,  // 92: conclave.v1.ListKeysResponse.folders:type_name -> conclave.v1.Value
+	49,  // 93: conclave.v1.ListKeysResponse.keys:type_name -> conclave.v1.KeyVersion
+	76,  // 94: conclave.v1.KeyVersion.kv:type_name -> conclave.v1.KeyValue
+	49,  // 95: conclave.v1.GetKeyHistoryResponse.versions:type_name -> conclave.v1.KeyVersion
+	69,  // 96: conclave.v1.GetClusterViewResponse.now:type_name -> google.protobuf.Timestamp
+	54,  // 97: conclave.v1.GetClusterViewResponse.members:type_name -> conclave.v1.MemberView
+	77,  // 98: conclave.v1.GetClusterViewResponse.shards:type_name -> conclave.v1.ShardStatus
+	69,  // 99: conclave.v1.GetClusterViewResponse.last_backup:type_name -> google.protobuf.Timestamp
+	57,  // 100: conclave.v1.GetClusterViewResponse.disk_reserves:type_name -> conclave.v1.GetClusterViewResponse.DiskReservesEntry
+	78,  // 101: conclave.v1.MemberView.member:type_name -> conclave.v1.Member
+	77,  // 102: conclave.v1.MemberView.shards:type_name -> conclave.v1.ShardStatus
+	70,  // 103: conclave.v1.MemberView.uptime:type_name -> google.protobuf.Duration
+	70,  // 104: conclave.v1.MemberView.learner_lag:type_name -> google.protobuf.Duration
+	79,  // 105: conclave.v1.GetPermissionsResponse.permissions:type_name -> conclave.v1.Permission
+	10,  // 106: conclave.v1.InspectService.GetOverview:input_type -> conclave.v1.GetOverviewRequest
+	14,  // 107: conclave.v1.InspectService.SearchResources:input_type -> conclave.v1.SearchResourcesRequest
+	16,  // 108: conclave.v1.InspectService.Explain:input_type -> conclave.v1.ExplainRequest
+	20,  // 109: conclave.v1.InspectService.GetHistory:input_type -> conclave.v1.GetHistoryRequest
+	26,  // 110: conclave.v1.InspectService.ListContendedLocks:input_type -> conclave.v1.ListContendedLocksRequest
+	29,  // 111: conclave.v1.InspectService.ListHolds:input_type -> conclave.v1.ListHoldsRequest
+	32,  // 112: conclave.v1.InspectService.ListPossessions:input_type -> conclave.v1.ListPossessionsRequest
+	35,  // 113: conclave.v1.InspectService.GetSeries:input_type -> conclave.v1.GetSeriesRequest
+	39,  // 114: conclave.v1.InspectService.SearchJobs:input_type -> conclave.v1.SearchJobsRequest
+	41,  // 115: conclave.v1.InspectService.GroupDeadJobs:input_type -> conclave.v1.GroupDeadJobsRequest
+	44,  // 116: conclave.v1.InspectService.ListWorkers:input_type -> conclave.v1.ListWorkersRequest
+	47,  // 117: conclave.v1.InspectService.ListKeys:input_type -> conclave.v1.ListKeysRequest
+	50,  // 118: conclave.v1.InspectService.GetKeyHistory:input_type -> conclave.v1.GetKeyHistoryRequest
+	52,  // 119: conclave.v1.InspectService.GetClusterView:input_type -> conclave.v1.GetClusterViewRequest
+	55,  // 120: conclave.v1.InspectService.GetPermissions:input_type -> conclave.v1.GetPermissionsRequest
+	11,  // 121: conclave.v1.InspectService.GetOverview:output_type -> conclave.v1.GetOverviewResponse
+	15,  // 122: conclave.v1.InspectService.SearchResources:output_type -> conclave.v1.SearchResourcesResponse
+	17,  // 123: conclave.v1.InspectService.Explain:output_type -> conclave.v1.ExplainResponse
+	21,  // 124: conclave.v1.InspectService.GetHistory:output_type -> conclave.v1.GetHistoryResponse
+	27,  // 125: conclave.v1.InspectService.ListContendedLocks:output_type -> conclave.v1.ListContendedLocksResponse
+	30,  // 126: conclave.v1.InspectService.ListHolds:output_type -> conclave.v1.ListHoldsResponse
+	33,  // 127: conclave.v1.InspectService.ListPossessions:output_type -> conclave.v1.ListPossessionsResponse
+	36,  // 128: conclave.v1.InspectService.GetSeries:output_type -> conclave.v1.GetSeriesResponse
+	40,  // 129: conclave.v1.InspectService.SearchJobs:output_type -> conclave.v1.SearchJobsResponse
+	42,  // 130: conclave.v1.InspectService.GroupDeadJobs:output_type -> conclave.v1.GroupDeadJobsResponse
+	45,  // 131: conclave.v1.InspectService.ListWorkers:output_type -> conclave.v1.ListWorkersResponse
+	48,  // 132: conclave.v1.InspectService.ListKeys:output_type -> conclave.v1.ListKeysResponse
+	51,  // 133: conclave.v1.InspectService.GetKeyHistory:output_type -> conclave.v1.GetKeyHistoryResponse
+	53,  // 134: conclave.v1.InspectService.GetClusterView:output_type -> conclave.v1.GetClusterViewResponse
+	56,  // 135: conclave.v1.InspectService.GetPermissions:output_type -> conclave.v1.GetPermissionsResponse
+	121, // [121:136] is the sub-list for method output_type
+	106, // [106:121] is the sub-list for method input_type
+	106, // [106:106] is the sub-list for extension type_name
+	106, // [106:106] is the sub-list for extension extendee
+	0,   // [0:106] is the sub-list for field type_name
 }
 
 func init() { file_conclave_v1_inspect_proto_init() }
@@ -4369,15 +5399,16 @@ func file_conclave_v1_inspect_proto_init() {
 		(*Phrase_Duration)(nil),
 		(*Phrase_Command)(nil),
 	}
-	file_conclave_v1_inspect_proto_msgTypes[26].OneofWrappers = []any{}
-	file_conclave_v1_inspect_proto_msgTypes[41].OneofWrappers = []any{}
+	file_conclave_v1_inspect_proto_msgTypes[18].OneofWrappers = []any{}
+	file_conclave_v1_inspect_proto_msgTypes[35].OneofWrappers = []any{}
+	file_conclave_v1_inspect_proto_msgTypes[50].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_conclave_v1_inspect_proto_rawDesc), len(file_conclave_v1_inspect_proto_rawDesc)),
-			NumEnums:      3,
-			NumMessages:   45,
+			NumEnums:      4,
+			NumMessages:   54,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -154,43 +154,45 @@ const (
 	Procedure_PROCEDURE_PARTITION_GET_GROUP          Procedure = 184
 	Procedure_PROCEDURE_PARTITION_LIST_GROUPS        Procedure = 185
 	// A stream.
-	Procedure_PROCEDURE_PARTITION_OBSERVE_GROUP    Procedure = 186
-	Procedure_PROCEDURE_MIGRATION_PREPARE_SNAPSHOT Procedure = 210
-	Procedure_PROCEDURE_MIGRATION_IMPORT_AUTH      Procedure = 211
-	Procedure_PROCEDURE_INSPECT_GET_OVERVIEW       Procedure = 220
-	Procedure_PROCEDURE_INSPECT_SEARCH_RESOURCES   Procedure = 221
-	Procedure_PROCEDURE_INSPECT_EXPLAIN            Procedure = 222
-	Procedure_PROCEDURE_INSPECT_LIST_HOLDS         Procedure = 223
-	Procedure_PROCEDURE_INSPECT_LIST_POSSESSIONS   Procedure = 224
-	Procedure_PROCEDURE_INSPECT_GET_SERIES         Procedure = 225
-	Procedure_PROCEDURE_INSPECT_SEARCH_JOBS        Procedure = 226
-	Procedure_PROCEDURE_INSPECT_GROUP_DEAD_JOBS    Procedure = 227
-	Procedure_PROCEDURE_INSPECT_LIST_WORKERS       Procedure = 228
-	Procedure_PROCEDURE_INSPECT_LIST_KEYS          Procedure = 229
-	Procedure_PROCEDURE_INSPECT_GET_KEY_HISTORY    Procedure = 230
-	Procedure_PROCEDURE_INSPECT_GET_CLUSTER_VIEW   Procedure = 231
-	Procedure_PROCEDURE_INSPECT_GET_PERMISSIONS    Procedure = 232
-	Procedure_PROCEDURE_TENANT_SET_QUOTA           Procedure = 240
-	Procedure_PROCEDURE_TENANT_SET_ETCD_NAMESPACE  Procedure = 241
-	Procedure_PROCEDURE_PLACEMENT_GET_PLACEMENT    Procedure = 250
-	Procedure_PROCEDURE_PLACEMENT_SET_PLACEMENT    Procedure = 251
-	Procedure_PROCEDURE_PLACEMENT_DRAIN_MEMBER     Procedure = 252
-	Procedure_PROCEDURE_PLACEMENT_ADD_SHARDS       Procedure = 253
-	Procedure_PROCEDURE_PLACEMENT_MOVE_SHARD       Procedure = 254
-	Procedure_PROCEDURE_PLACEMENT_DROP_SHARD       Procedure = 255
-	Procedure_PROCEDURE_UPGRADE_GET_UPGRADE        Procedure = 260
-	Procedure_PROCEDURE_UPGRADE_FINALIZE_UPGRADE   Procedure = 261
-	Procedure_PROCEDURE_UNDO_REVERT_KEYS           Procedure = 280
-	Procedure_PROCEDURE_UNDO_PROTECT_NAMESPACE     Procedure = 281
-	Procedure_PROCEDURE_BACKUP_CONFIRM_BACKUP      Procedure = 290
-	Procedure_PROCEDURE_QUEUEFLOW_SET_QUEUE_POLICY Procedure = 300
-	Procedure_PROCEDURE_QUEUEFLOW_PAUSE_QUEUE      Procedure = 301
-	Procedure_PROCEDURE_QUEUEFLOW_RESUME_QUEUE     Procedure = 302
-	Procedure_PROCEDURE_QUEUEFLOW_LIST_LANES       Procedure = 303
-	Procedure_PROCEDURE_JOB_WAIT_JOB               Procedure = 310
-	Procedure_PROCEDURE_LANE_PAUSE_LANE            Procedure = 320
-	Procedure_PROCEDURE_LANE_RESUME_LANE           Procedure = 321
-	Procedure_PROCEDURE_LANE_PURGE_LANE            Procedure = 322
+	Procedure_PROCEDURE_PARTITION_OBSERVE_GROUP      Procedure = 186
+	Procedure_PROCEDURE_MIGRATION_PREPARE_SNAPSHOT   Procedure = 210
+	Procedure_PROCEDURE_MIGRATION_IMPORT_AUTH        Procedure = 211
+	Procedure_PROCEDURE_INSPECT_GET_OVERVIEW         Procedure = 220
+	Procedure_PROCEDURE_INSPECT_SEARCH_RESOURCES     Procedure = 221
+	Procedure_PROCEDURE_INSPECT_EXPLAIN              Procedure = 222
+	Procedure_PROCEDURE_INSPECT_LIST_HOLDS           Procedure = 223
+	Procedure_PROCEDURE_INSPECT_LIST_POSSESSIONS     Procedure = 224
+	Procedure_PROCEDURE_INSPECT_GET_SERIES           Procedure = 225
+	Procedure_PROCEDURE_INSPECT_SEARCH_JOBS          Procedure = 226
+	Procedure_PROCEDURE_INSPECT_GROUP_DEAD_JOBS      Procedure = 227
+	Procedure_PROCEDURE_INSPECT_LIST_WORKERS         Procedure = 228
+	Procedure_PROCEDURE_INSPECT_LIST_KEYS            Procedure = 229
+	Procedure_PROCEDURE_INSPECT_GET_KEY_HISTORY      Procedure = 230
+	Procedure_PROCEDURE_INSPECT_GET_CLUSTER_VIEW     Procedure = 231
+	Procedure_PROCEDURE_INSPECT_GET_PERMISSIONS      Procedure = 232
+	Procedure_PROCEDURE_INSPECT_GET_HISTORY          Procedure = 233
+	Procedure_PROCEDURE_INSPECT_LIST_CONTENDED_LOCKS Procedure = 234
+	Procedure_PROCEDURE_TENANT_SET_QUOTA             Procedure = 240
+	Procedure_PROCEDURE_TENANT_SET_ETCD_NAMESPACE    Procedure = 241
+	Procedure_PROCEDURE_PLACEMENT_GET_PLACEMENT      Procedure = 250
+	Procedure_PROCEDURE_PLACEMENT_SET_PLACEMENT      Procedure = 251
+	Procedure_PROCEDURE_PLACEMENT_DRAIN_MEMBER       Procedure = 252
+	Procedure_PROCEDURE_PLACEMENT_ADD_SHARDS         Procedure = 253
+	Procedure_PROCEDURE_PLACEMENT_MOVE_SHARD         Procedure = 254
+	Procedure_PROCEDURE_PLACEMENT_DROP_SHARD         Procedure = 255
+	Procedure_PROCEDURE_UPGRADE_GET_UPGRADE          Procedure = 260
+	Procedure_PROCEDURE_UPGRADE_FINALIZE_UPGRADE     Procedure = 261
+	Procedure_PROCEDURE_UNDO_REVERT_KEYS             Procedure = 280
+	Procedure_PROCEDURE_UNDO_PROTECT_NAMESPACE       Procedure = 281
+	Procedure_PROCEDURE_BACKUP_CONFIRM_BACKUP        Procedure = 290
+	Procedure_PROCEDURE_QUEUEFLOW_SET_QUEUE_POLICY   Procedure = 300
+	Procedure_PROCEDURE_QUEUEFLOW_PAUSE_QUEUE        Procedure = 301
+	Procedure_PROCEDURE_QUEUEFLOW_RESUME_QUEUE       Procedure = 302
+	Procedure_PROCEDURE_QUEUEFLOW_LIST_LANES         Procedure = 303
+	Procedure_PROCEDURE_JOB_WAIT_JOB                 Procedure = 310
+	Procedure_PROCEDURE_LANE_PAUSE_LANE              Procedure = 320
+	Procedure_PROCEDURE_LANE_RESUME_LANE             Procedure = 321
+	Procedure_PROCEDURE_LANE_PURGE_LANE              Procedure = 322
 )
 
 // Enum value maps for Procedure.
@@ -335,6 +337,8 @@ var (
 		230: "PROCEDURE_INSPECT_GET_KEY_HISTORY",
 		231: "PROCEDURE_INSPECT_GET_CLUSTER_VIEW",
 		232: "PROCEDURE_INSPECT_GET_PERMISSIONS",
+		233: "PROCEDURE_INSPECT_GET_HISTORY",
+		234: "PROCEDURE_INSPECT_LIST_CONTENDED_LOCKS",
 		240: "PROCEDURE_TENANT_SET_QUOTA",
 		241: "PROCEDURE_TENANT_SET_ETCD_NAMESPACE",
 		250: "PROCEDURE_PLACEMENT_GET_PLACEMENT",
@@ -497,6 +501,8 @@ var (
 		"PROCEDURE_INSPECT_GET_KEY_HISTORY":       230,
 		"PROCEDURE_INSPECT_GET_CLUSTER_VIEW":      231,
 		"PROCEDURE_INSPECT_GET_PERMISSIONS":       232,
+		"PROCEDURE_INSPECT_GET_HISTORY":           233,
+		"PROCEDURE_INSPECT_LIST_CONTENDED_LOCKS":  234,
 		"PROCEDURE_TENANT_SET_QUOTA":              240,
 		"PROCEDURE_TENANT_SET_ETCD_NAMESPACE":     241,
 		"PROCEDURE_PLACEMENT_GET_PLACEMENT":       250,
@@ -1186,7 +1192,7 @@ const file_conclave_v1_pipeline_proto_rawDesc = "" +
 	"\tCallError\x12\x12\n" +
 	"\x04code\x18\x01 \x01(\rR\x04code\x12\x18\n" +
 	"\amessage\x18\x02 \x01(\tR\amessage\x12*\n" +
-	"\x04info\x18\x03 \x01(\v2\x16.conclave.v1.ErrorInfoR\x04info*\xa9,\n" +
+	"\x04info\x18\x03 \x01(\v2\x16.conclave.v1.ErrorInfoR\x04info*\xfa,\n" +
 	"\tProcedure\x12\x19\n" +
 	"\x15PROCEDURE_UNSPECIFIED\x10\x00\x12\x14\n" +
 	"\x10PROCEDURE_KV_PUT\x10\x01\x12\x14\n" +
@@ -1327,7 +1333,9 @@ const file_conclave_v1_pipeline_proto_rawDesc = "" +
 	"\x1bPROCEDURE_INSPECT_LIST_KEYS\x10\xe5\x01\x12&\n" +
 	"!PROCEDURE_INSPECT_GET_KEY_HISTORY\x10\xe6\x01\x12'\n" +
 	"\"PROCEDURE_INSPECT_GET_CLUSTER_VIEW\x10\xe7\x01\x12&\n" +
-	"!PROCEDURE_INSPECT_GET_PERMISSIONS\x10\xe8\x01\x12\x1f\n" +
+	"!PROCEDURE_INSPECT_GET_PERMISSIONS\x10\xe8\x01\x12\"\n" +
+	"\x1dPROCEDURE_INSPECT_GET_HISTORY\x10\xe9\x01\x12+\n" +
+	"&PROCEDURE_INSPECT_LIST_CONTENDED_LOCKS\x10\xea\x01\x12\x1f\n" +
 	"\x1aPROCEDURE_TENANT_SET_QUOTA\x10\xf0\x01\x12(\n" +
 	"#PROCEDURE_TENANT_SET_ETCD_NAMESPACE\x10\xf1\x01\x12&\n" +
 	"!PROCEDURE_PLACEMENT_GET_PLACEMENT\x10\xfa\x01\x12&\n" +

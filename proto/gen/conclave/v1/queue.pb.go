@@ -2366,7 +2366,9 @@ type QueueStats struct {
 	HeldBy HeldBy      `protobuf:"varint,17,opt,name=held_by,json=heldBy,proto3,enum=conclave.v1.HeldBy" json:"held_by,omitempty"`
 	// Set while jobs wait for claimed ones, unless a pause or the rate holds them back: for how long
 	// no job has been claimed.
-	Stalled       *durationpb.Duration `protobuf:"bytes,18,opt,name=stalled,proto3" json:"stalled,omitempty"`
+	Stalled *durationpb.Duration `protobuf:"bytes,18,opt,name=stalled,proto3" json:"stalled,omitempty"`
+	// The number of paused lanes.
+	PausedLanes   int64 `protobuf:"varint,19,opt,name=paused_lanes,json=pausedLanes,proto3" json:"paused_lanes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2525,6 +2527,13 @@ func (x *QueueStats) GetStalled() *durationpb.Duration {
 		return x.Stalled
 	}
 	return nil
+}
+
+func (x *QueueStats) GetPausedLanes() int64 {
+	if x != nil {
+		return x.PausedLanes
+	}
+	return 0
 }
 
 // QueuePolicy has the limits of a queue. A zero or absent field is no limit.
@@ -3125,7 +3134,7 @@ const file_conclave_v1_queue_proto_rawDesc = "" +
 	"\x10PeekJobsResponse\x12\x1a\n" +
 	"\brevision\x18\x01 \x01(\x03R\brevision\x12$\n" +
 	"\x04jobs\x18\x02 \x03(\v2\x10.conclave.v1.JobR\x04jobs\x12\x12\n" +
-	"\x04more\x18\x03 \x01(\bR\x04more\"\x89\x05\n" +
+	"\x04more\x18\x03 \x01(\bR\x04more\"\xac\x05\n" +
 	"\n" +
 	"QueueStats\x12\x14\n" +
 	"\x05queue\x18\x01 \x01(\tR\x05queue\x12\x14\n" +
@@ -3147,7 +3156,8 @@ const file_conclave_v1_queue_proto_rawDesc = "" +
 	"\x06policy\x18\x0f \x01(\v2\x18.conclave.v1.QueuePolicyR\x06policy\x12-\n" +
 	"\x05pause\x18\x10 \x01(\v2\x17.conclave.v1.QueuePauseR\x05pause\x12,\n" +
 	"\aheld_by\x18\x11 \x01(\x0e2\x13.conclave.v1.HeldByR\x06heldBy\x123\n" +
-	"\astalled\x18\x12 \x01(\v2\x19.google.protobuf.DurationR\astalled\"\xd5\x02\n" +
+	"\astalled\x18\x12 \x01(\v2\x19.google.protobuf.DurationR\astalled\x12!\n" +
+	"\fpaused_lanes\x18\x13 \x01(\x03R\vpausedLanes\"\xd5\x02\n" +
 	"\vQueuePolicy\x12\x1f\n" +
 	"\vmax_running\x18\x01 \x01(\x03R\n" +
 	"maxRunning\x12/\n" +

@@ -2087,6 +2087,13 @@ func (m *QueueStats) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.PausedLanes != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.PausedLanes))
+		i--
+		dAtA[i] = 0x1
+		i--
+		dAtA[i] = 0x98
+	}
 	if m.Stalled != nil {
 		size, err := (*durationpb.Duration)(m.Stalled).MarshalToSizedBufferVT(dAtA[:i])
 		if err != nil {
@@ -3443,6 +3450,9 @@ func (m *QueueStats) SizeVT() (n int) {
 	if m.Stalled != nil {
 		l = (*durationpb.Duration)(m.Stalled).SizeVT()
 		n += 2 + l + protohelpers.SizeOfVarint(uint64(l))
+	}
+	if m.PausedLanes != 0 {
+		n += 2 + protohelpers.SizeOfVarint(uint64(m.PausedLanes))
 	}
 	n += len(m.unknownFields)
 	return n
@@ -6778,6 +6788,14 @@ func (m *QueueStats) UnmarshalVT(dAtA []byte) error {
 				return err
 			}
 			iNdEx = postIndex
+		case 19:
+			m.PausedLanes = 0
+			value, next, bad := decode.Varint(dAtA, iNdEx, wire)
+			if bad != nil {
+				return bad
+			}
+			iNdEx = next
+			m.PausedLanes = int64(value)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

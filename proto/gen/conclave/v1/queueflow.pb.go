@@ -195,7 +195,9 @@ type PauseQueueRequest struct {
 	Queue     string                 `protobuf:"bytes,3,opt,name=queue,proto3" json:"queue,omitempty"`
 	Reason    string                 `protobuf:"bytes,4,opt,name=reason,proto3" json:"reason,omitempty"`
 	// Up to 366 days. Absent: until ResumeQueue.
-	Duration      *durationpb.Duration `protobuf:"bytes,5,opt,name=duration,proto3" json:"duration,omitempty"`
+	Duration *durationpb.Duration `protobuf:"bytes,5,opt,name=duration,proto3" json:"duration,omitempty"`
+	// Fail with WRONG_STATE instead of replacing a pause. It has no effect until the upgrade to 0.8.0 is finalized.
+	UnlessPaused  bool `protobuf:"varint,6,opt,name=unless_paused,json=unlessPaused,proto3" json:"unless_paused,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -265,6 +267,13 @@ func (x *PauseQueueRequest) GetDuration() *durationpb.Duration {
 	return nil
 }
 
+func (x *PauseQueueRequest) GetUnlessPaused() bool {
+	if x != nil {
+		return x.UnlessPaused
+	}
+	return false
+}
+
 type PauseQueueResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Revision      int64                  `protobuf:"varint,1,opt,name=revision,proto3" json:"revision,omitempty"`
@@ -310,10 +319,13 @@ func (x *PauseQueueResponse) GetRevision() int64 {
 }
 
 type ResumeQueueRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Namespace     string                 `protobuf:"bytes,1,opt,name=namespace,proto3" json:"namespace,omitempty"`
-	RequestId     *RequestId             `protobuf:"bytes,2,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
-	Queue         string                 `protobuf:"bytes,3,opt,name=queue,proto3" json:"queue,omitempty"`
+	state     protoimpl.MessageState `protogen:"open.v1"`
+	Namespace string                 `protobuf:"bytes,1,opt,name=namespace,proto3" json:"namespace,omitempty"`
+	RequestId *RequestId             `protobuf:"bytes,2,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	Queue     string                 `protobuf:"bytes,3,opt,name=queue,proto3" json:"queue,omitempty"`
+	// The pause to end, as GetQueue has returned it. With another one, the call fails with WRONG_STATE. It has no
+	// effect until the upgrade to 0.8.0 is finalized.
+	Only          *QueuePause `protobuf:"bytes,4,opt,name=only,proto3" json:"only,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -367,6 +379,13 @@ func (x *ResumeQueueRequest) GetQueue() string {
 		return x.Queue
 	}
 	return ""
+}
+
+func (x *ResumeQueueRequest) GetOnly() *QueuePause {
+	if x != nil {
+		return x.Only
+	}
+	return nil
 }
 
 type ResumeQueueResponse struct {
@@ -644,21 +663,23 @@ const file_conclave_v1_queueflow_proto_rawDesc = "" +
 	"\x10\vR\x13free_dedup_on_death\"f\n" +
 	"\x16SetQueuePolicyResponse\x12\x1a\n" +
 	"\brevision\x18\x01 \x01(\x03R\brevision\x120\n" +
-	"\x06policy\x18\x02 \x01(\v2\x18.conclave.v1.QueuePolicyR\x06policy\"\xcd\x01\n" +
+	"\x06policy\x18\x02 \x01(\v2\x18.conclave.v1.QueuePolicyR\x06policy\"\xf2\x01\n" +
 	"\x11PauseQueueRequest\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x125\n" +
 	"\n" +
 	"request_id\x18\x02 \x01(\v2\x16.conclave.v1.RequestIdR\trequestId\x12\x14\n" +
 	"\x05queue\x18\x03 \x01(\tR\x05queue\x12\x16\n" +
 	"\x06reason\x18\x04 \x01(\tR\x06reason\x125\n" +
-	"\bduration\x18\x05 \x01(\v2\x19.google.protobuf.DurationR\bduration\"0\n" +
+	"\bduration\x18\x05 \x01(\v2\x19.google.protobuf.DurationR\bduration\x12#\n" +
+	"\runless_paused\x18\x06 \x01(\bR\funlessPaused\"0\n" +
 	"\x12PauseQueueResponse\x12\x1a\n" +
-	"\brevision\x18\x01 \x01(\x03R\brevision\"\x7f\n" +
+	"\brevision\x18\x01 \x01(\x03R\brevision\"\xac\x01\n" +
 	"\x12ResumeQueueRequest\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x125\n" +
 	"\n" +
 	"request_id\x18\x02 \x01(\v2\x16.conclave.v1.RequestIdR\trequestId\x12\x14\n" +
-	"\x05queue\x18\x03 \x01(\tR\x05queue\"P\n" +
+	"\x05queue\x18\x03 \x01(\tR\x05queue\x12+\n" +
+	"\x04only\x18\x04 \x01(\v2\x17.conclave.v1.QueuePauseR\x04only\"P\n" +
 	"\x13ResumeQueueResponse\x12\x1a\n" +
 	"\brevision\x18\x01 \x01(\x03R\brevision\x12\x1d\n" +
 	"\n" +
@@ -712,6 +733,7 @@ var file_conclave_v1_queueflow_proto_goTypes = []any{
 	(*Rate)(nil),                   // 10: conclave.v1.Rate
 	(*durationpb.Duration)(nil),    // 11: google.protobuf.Duration
 	(*QueuePolicy)(nil),            // 12: conclave.v1.QueuePolicy
+	(*QueuePause)(nil),             // 13: conclave.v1.QueuePause
 }
 var file_conclave_v1_queueflow_proto_depIdxs = []int32{
 	9,  // 0: conclave.v1.SetQueuePolicyRequest.request_id:type_name -> conclave.v1.RequestId
@@ -723,20 +745,21 @@ var file_conclave_v1_queueflow_proto_depIdxs = []int32{
 	9,  // 6: conclave.v1.PauseQueueRequest.request_id:type_name -> conclave.v1.RequestId
 	11, // 7: conclave.v1.PauseQueueRequest.duration:type_name -> google.protobuf.Duration
 	9,  // 8: conclave.v1.ResumeQueueRequest.request_id:type_name -> conclave.v1.RequestId
-	8,  // 9: conclave.v1.ListLanesResponse.lanes:type_name -> conclave.v1.Lane
-	0,  // 10: conclave.v1.QueueFlowService.SetQueuePolicy:input_type -> conclave.v1.SetQueuePolicyRequest
-	2,  // 11: conclave.v1.QueueFlowService.PauseQueue:input_type -> conclave.v1.PauseQueueRequest
-	4,  // 12: conclave.v1.QueueFlowService.ResumeQueue:input_type -> conclave.v1.ResumeQueueRequest
-	6,  // 13: conclave.v1.QueueFlowService.ListLanes:input_type -> conclave.v1.ListLanesRequest
-	1,  // 14: conclave.v1.QueueFlowService.SetQueuePolicy:output_type -> conclave.v1.SetQueuePolicyResponse
-	3,  // 15: conclave.v1.QueueFlowService.PauseQueue:output_type -> conclave.v1.PauseQueueResponse
-	5,  // 16: conclave.v1.QueueFlowService.ResumeQueue:output_type -> conclave.v1.ResumeQueueResponse
-	7,  // 17: conclave.v1.QueueFlowService.ListLanes:output_type -> conclave.v1.ListLanesResponse
-	14, // [14:18] is the sub-list for method output_type
-	10, // [10:14] is the sub-list for method input_type
-	10, // [10:10] is the sub-list for extension type_name
-	10, // [10:10] is the sub-list for extension extendee
-	0,  // [0:10] is the sub-list for field type_name
+	13, // 9: conclave.v1.ResumeQueueRequest.only:type_name -> conclave.v1.QueuePause
+	8,  // 10: conclave.v1.ListLanesResponse.lanes:type_name -> conclave.v1.Lane
+	0,  // 11: conclave.v1.QueueFlowService.SetQueuePolicy:input_type -> conclave.v1.SetQueuePolicyRequest
+	2,  // 12: conclave.v1.QueueFlowService.PauseQueue:input_type -> conclave.v1.PauseQueueRequest
+	4,  // 13: conclave.v1.QueueFlowService.ResumeQueue:input_type -> conclave.v1.ResumeQueueRequest
+	6,  // 14: conclave.v1.QueueFlowService.ListLanes:input_type -> conclave.v1.ListLanesRequest
+	1,  // 15: conclave.v1.QueueFlowService.SetQueuePolicy:output_type -> conclave.v1.SetQueuePolicyResponse
+	3,  // 16: conclave.v1.QueueFlowService.PauseQueue:output_type -> conclave.v1.PauseQueueResponse
+	5,  // 17: conclave.v1.QueueFlowService.ResumeQueue:output_type -> conclave.v1.ResumeQueueResponse
+	7,  // 18: conclave.v1.QueueFlowService.ListLanes:output_type -> conclave.v1.ListLanesResponse
+	15, // [15:19] is the sub-list for method output_type
+	11, // [11:15] is the sub-list for method input_type
+	11, // [11:11] is the sub-list for extension type_name
+	11, // [11:11] is the sub-list for extension extendee
+	0,  // [0:11] is the sub-list for field type_name
 }
 
 func init() { file_conclave_v1_queueflow_proto_init() }

@@ -205,6 +205,16 @@ func (m *PauseQueueRequest) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.UnlessPaused {
+		i--
+		if m.UnlessPaused {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x30
+	}
 	if m.Duration != nil {
 		size, err := (*durationpb.Duration)(m.Duration).MarshalToSizedBufferVT(dAtA[:i])
 		if err != nil {
@@ -316,6 +326,16 @@ func (m *ResumeQueueRequest) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 	if m.unknownFields != nil {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
+	}
+	if m.Only != nil {
+		size, err := m.Only.MarshalToSizedBufferVT(dAtA[:i])
+		if err != nil {
+			return 0, err
+		}
+		i -= size
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(size))
+		i--
+		dAtA[i] = 0x22
 	}
 	if len(m.Queue) > 0 {
 		i -= len(m.Queue)
@@ -658,6 +678,9 @@ func (m *PauseQueueRequest) SizeVT() (n int) {
 		l = (*durationpb.Duration)(m.Duration).SizeVT()
 		n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
 	}
+	if m.UnlessPaused {
+		n += 2
+	}
 	n += len(m.unknownFields)
 	return n
 }
@@ -691,6 +714,10 @@ func (m *ResumeQueueRequest) SizeVT() (n int) {
 	}
 	l = len(m.Queue)
 	if l > 0 {
+		n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
+	}
+	if m.Only != nil {
+		l = m.Only.SizeVT()
 		n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
 	}
 	n += len(m.unknownFields)
@@ -1084,6 +1111,15 @@ func (m *PauseQueueRequest) UnmarshalVT(dAtA []byte) error {
 				return err
 			}
 			iNdEx = postIndex
+		case 6:
+			var v int
+			value, next, bad := decode.Varint(dAtA, iNdEx, wire)
+			if bad != nil {
+				return bad
+			}
+			iNdEx = next
+			v = int(value)
+			m.UnlessPaused = bool(v != 0)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
@@ -1222,6 +1258,19 @@ func (m *ResumeQueueRequest) UnmarshalVT(dAtA []byte) error {
 			}
 			iNdEx = next
 			m.Queue = string(dAtA[iNdEx:postIndex])
+			iNdEx = postIndex
+		case 4:
+			next, postIndex, bad := decode.Bytes(dAtA, iNdEx, wire)
+			if bad != nil {
+				return bad
+			}
+			iNdEx = next
+			if m.Only == nil {
+				m.Only = &QueuePause{}
+			}
+			if err := m.Only.UnmarshalVT(dAtA[iNdEx:postIndex]); err != nil {
+				return err
+			}
 			iNdEx = postIndex
 		default:
 			iNdEx = preIndex

@@ -2441,7 +2441,9 @@ type PauseQueue struct {
 	// 0: until ResumeQueue.
 	ForMs int64 `protobuf:"varint,3,opt,name=for_ms,json=forMs,proto3" json:"for_ms,omitempty"`
 	// Pause only this lane, until it is resumed. The queue must exist.
-	Lane          string `protobuf:"bytes,4,opt,name=lane,proto3" json:"lane,omitempty"`
+	Lane string `protobuf:"bytes,4,opt,name=lane,proto3" json:"lane,omitempty"`
+	// Reject the command if the queue is paused.
+	UnlessPaused  bool `protobuf:"varint,5,opt,name=unless_paused,json=unlessPaused,proto3" json:"unless_paused,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2504,6 +2506,13 @@ func (x *PauseQueue) GetLane() string {
 	return ""
 }
 
+func (x *PauseQueue) GetUnlessPaused() bool {
+	if x != nil {
+		return x.UnlessPaused
+	}
+	return false
+}
+
 type PauseQueueResult struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -2545,7 +2554,9 @@ type ResumeQueue struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Queue string                 `protobuf:"bytes,1,opt,name=queue,proto3" json:"queue,omitempty"`
 	// End the pause of this lane instead.
-	Lane          string `protobuf:"bytes,2,opt,name=lane,proto3" json:"lane,omitempty"`
+	Lane string `protobuf:"bytes,2,opt,name=lane,proto3" json:"lane,omitempty"`
+	// Reject the command if the queue has a pause with another reason or beginning.
+	Only          *QueuePause `protobuf:"bytes,3,opt,name=only,proto3" json:"only,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2592,6 +2603,13 @@ func (x *ResumeQueue) GetLane() string {
 		return x.Lane
 	}
 	return ""
+}
+
+func (x *ResumeQueue) GetOnly() *QueuePause {
+	if x != nil {
+		return x.Only
+	}
+	return nil
 }
 
 type ResumeQueueResult struct {
@@ -3093,17 +3111,19 @@ const file_conclave_log_v1_queue_proto_rawDesc = "" +
 	"\x0f_expire_dead_msB\x16\n" +
 	"\x14_free_dedup_on_death\"L\n" +
 	"\x14SetQueuePolicyResult\x124\n" +
-	"\x06policy\x18\x01 \x01(\v2\x1c.conclave.log.v1.QueuePolicyR\x06policy\"o\n" +
+	"\x06policy\x18\x01 \x01(\v2\x1c.conclave.log.v1.QueuePolicyR\x06policy\"\x9e\x01\n" +
 	"\n" +
 	"PauseQueue\x12\x14\n" +
 	"\x05queue\x18\x01 \x01(\tR\x05queue\x12\x16\n" +
 	"\x06reason\x18\x02 \x01(\tR\x06reason\x12\x15\n" +
 	"\x06for_ms\x18\x03 \x01(\x03R\x05forMs\x12\x1c\n" +
-	"\x04lane\x18\x04 \x01(\tB\b\xaa\xf4\xbc\x8e\f\x02\x10\x01R\x04lane\"\x12\n" +
-	"\x10PauseQueueResult\"7\n" +
+	"\x04lane\x18\x04 \x01(\tB\b\xaa\xf4\xbc\x8e\f\x02\x10\x01R\x04lane\x12-\n" +
+	"\runless_paused\x18\x05 \x01(\bB\b\xaa\xf4\xbc\x8e\f\x02\b\x12R\funlessPaused\"\x12\n" +
+	"\x10PauseQueueResult\"r\n" +
 	"\vResumeQueue\x12\x14\n" +
 	"\x05queue\x18\x01 \x01(\tR\x05queue\x12\x12\n" +
-	"\x04lane\x18\x02 \x01(\tR\x04lane\"2\n" +
+	"\x04lane\x18\x02 \x01(\tR\x04lane\x129\n" +
+	"\x04only\x18\x03 \x01(\v2\x1b.conclave.log.v1.QueuePauseB\b\xaa\xf4\xbc\x8e\f\x02\b\x12R\x04only\"2\n" +
 	"\x11ResumeQueueResult\x12\x1d\n" +
 	"\n" +
 	"was_paused\x18\x01 \x01(\bR\twasPaused\"Z\n" +
@@ -3228,12 +3248,13 @@ var file_conclave_log_v1_queue_proto_depIdxs = []int32{
 	43, // 15: conclave.log.v1.QueuePolicy.rate:type_name -> conclave.log.v1.Rate
 	43, // 16: conclave.log.v1.SetQueuePolicy.rate:type_name -> conclave.log.v1.Rate
 	29, // 17: conclave.log.v1.SetQueuePolicyResult.policy:type_name -> conclave.log.v1.QueuePolicy
-	42, // 18: conclave.log.v1.JobAttempt.worker:type_name -> conclave.log.v1.Card
-	19, // [19:19] is the sub-list for method output_type
-	19, // [19:19] is the sub-list for method input_type
-	19, // [19:19] is the sub-list for extension type_name
-	19, // [19:19] is the sub-list for extension extendee
-	0,  // [0:19] is the sub-list for field type_name
+	36, // 18: conclave.log.v1.ResumeQueue.only:type_name -> conclave.log.v1.QueuePause
+	42, // 19: conclave.log.v1.JobAttempt.worker:type_name -> conclave.log.v1.Card
+	20, // [20:20] is the sub-list for method output_type
+	20, // [20:20] is the sub-list for method input_type
+	20, // [20:20] is the sub-list for extension type_name
+	20, // [20:20] is the sub-list for extension extendee
+	0,  // [0:20] is the sub-list for field type_name
 }
 
 func init() { file_conclave_log_v1_queue_proto_init() }

@@ -698,6 +698,7 @@ func (m *PauseQueue) CloneVT() *PauseQueue {
 	r.Reason = m.Reason
 	r.ForMs = m.ForMs
 	r.Lane = m.Lane
+	r.UnlessPaused = m.UnlessPaused
 	if len(m.unknownFields) > 0 {
 		r.unknownFields = make([]byte, len(m.unknownFields))
 		copy(r.unknownFields, m.unknownFields)
@@ -732,6 +733,7 @@ func (m *ResumeQueue) CloneVT() *ResumeQueue {
 	r := new(ResumeQueue)
 	r.Queue = m.Queue
 	r.Lane = m.Lane
+	r.Only = m.Only.CloneVT()
 	if len(m.unknownFields) > 0 {
 		r.unknownFields = make([]byte, len(m.unknownFields))
 		copy(r.unknownFields, m.unknownFields)
@@ -2860,6 +2862,16 @@ func (m *PauseQueue) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.UnlessPaused {
+		i--
+		if m.UnlessPaused {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x28
+	}
 	if len(m.Lane) > 0 {
 		i -= len(m.Lane)
 		copy(dAtA[i:], m.Lane)
@@ -2951,6 +2963,16 @@ func (m *ResumeQueue) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 	if m.unknownFields != nil {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
+	}
+	if m.Only != nil {
+		size, err := m.Only.MarshalToSizedBufferVT(dAtA[:i])
+		if err != nil {
+			return 0, err
+		}
+		i -= size
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(size))
+		i--
+		dAtA[i] = 0x1a
 	}
 	if len(m.Lane) > 0 {
 		i -= len(m.Lane)
@@ -4020,6 +4042,9 @@ func (m *PauseQueue) SizeVT() (n int) {
 	if l > 0 {
 		n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
 	}
+	if m.UnlessPaused {
+		n += 2
+	}
 	n += len(m.unknownFields)
 	return n
 }
@@ -4046,6 +4071,10 @@ func (m *ResumeQueue) SizeVT() (n int) {
 	}
 	l = len(m.Lane)
 	if l > 0 {
+		n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
+	}
+	if m.Only != nil {
+		l = m.Only.SizeVT()
 		n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
 	}
 	n += len(m.unknownFields)
@@ -7363,6 +7392,15 @@ func (m *PauseQueue) UnmarshalVT(dAtA []byte) error {
 			iNdEx = next
 			m.Lane = string(dAtA[iNdEx:postIndex])
 			iNdEx = postIndex
+		case 5:
+			var v int
+			value, next, bad := decode.Varint(dAtA, iNdEx, wire)
+			if bad != nil {
+				return bad
+			}
+			iNdEx = next
+			v = int(value)
+			m.UnlessPaused = bool(v != 0)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
@@ -7480,6 +7518,19 @@ func (m *ResumeQueue) UnmarshalVT(dAtA []byte) error {
 			}
 			iNdEx = next
 			m.Lane = string(dAtA[iNdEx:postIndex])
+			iNdEx = postIndex
+		case 3:
+			next, postIndex, bad := decode.Bytes(dAtA, iNdEx, wire)
+			if bad != nil {
+				return bad
+			}
+			iNdEx = next
+			if m.Only == nil {
+				m.Only = &QueuePause{}
+			}
+			if err := m.Only.UnmarshalVT(dAtA[iNdEx:postIndex]); err != nil {
+				return err
+			}
 			iNdEx = postIndex
 		default:
 			iNdEx = preIndex
@@ -9802,6 +9853,15 @@ func (m *PauseQueue) UnmarshalVTUnsafe(dAtA []byte) error {
 			}
 			m.Lane = stringValue
 			iNdEx = postIndex
+		case 5:
+			var v int
+			value, next, bad := decode.Varint(dAtA, iNdEx, wire)
+			if bad != nil {
+				return bad
+			}
+			iNdEx = next
+			v = int(value)
+			m.UnlessPaused = bool(v != 0)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
@@ -9877,6 +9937,98 @@ func (m *ResumeQueue) UnmarshalVTUnsafe(dAtA []byte) error {
 			}
 			m.Lane = stringValue
 			iNdEx = postIndex
+		case 3:
+			next, postIndex, bad := decode.Bytes(dAtA, iNdEx, wire)
+			if bad != nil {
+				return bad
+			}
+			iNdEx = next
+			if m.Only == nil {
+				m.Only = &QueuePause{}
+			}
+			if err := m.Only.UnmarshalVTUnsafe(dAtA[iNdEx:postIndex]); err != nil {
+				return err
+			}
+			iNdEx = postIndex
+		default:
+			iNdEx = preIndex
+			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
+			if err != nil {
+				return err
+			}
+			if (skippy < 0) || (iNdEx+skippy) < 0 {
+				return protohelpers.ErrInvalidLength
+			}
+			if (iNdEx + skippy) > l {
+				return io.ErrUnexpectedEOF
+			}
+			m.unknownFields = append(m.unknownFields, dAtA[iNdEx:iNdEx+skippy]...)
+			iNdEx += skippy
+		}
+	}
+
+	if iNdEx > l {
+		return io.ErrUnexpectedEOF
+	}
+	return nil
+}
+func (m *QueuePause) UnmarshalVTUnsafe(dAtA []byte) error {
+	l := len(dAtA)
+	iNdEx := 0
+	for iNdEx < l {
+		preIndex := iNdEx
+		var wire uint64
+		for shift := uint(0); ; shift += 7 {
+			if shift >= 64 {
+				return protohelpers.ErrIntOverflow
+			}
+			if iNdEx >= l {
+				return io.ErrUnexpectedEOF
+			}
+			b := dAtA[iNdEx]
+			iNdEx++
+			wire |= uint64(b&0x7F) << shift
+			if b < 0x80 {
+				break
+			}
+		}
+		fieldNum := int32(wire >> 3)
+		wireType := int(wire & 0x7)
+		if wireType == 4 {
+			return decode.BadTag(wire)
+		}
+		if fieldNum <= 0 {
+			return decode.BadTag(wire)
+		}
+		switch fieldNum {
+		case 1:
+			next, postIndex, bad := decode.Bytes(dAtA, iNdEx, wire)
+			if bad != nil {
+				return bad
+			}
+			iNdEx = next
+			var stringValue string
+			if postIndex-iNdEx > 0 {
+				stringValue = unsafe.String(&dAtA[iNdEx], postIndex-iNdEx)
+			}
+			m.Reason = stringValue
+			iNdEx = postIndex
+		case 2:
+			m.SinceMs = 0
+			value, next, bad := decode.Varint(dAtA, iNdEx, wire)
+			if bad != nil {
+				return bad
+			}
+			iNdEx = next
+			m.SinceMs = int64(value)
+		case 3:
+			m.UntilMs = 0
+			value, next, bad := decode.Varint(dAtA, iNdEx, wire)
+			if bad != nil {
+				return bad
+			}
+			iNdEx = next
+			m.UntilMs = int64(value)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

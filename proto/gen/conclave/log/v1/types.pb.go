@@ -409,8 +409,12 @@ type Card struct {
 	Pid      int64                  `protobuf:"varint,3,opt,name=pid,proto3" json:"pid,omitempty"`
 	Purpose  string                 `protobuf:"bytes,4,opt,name=purpose,proto3" json:"purpose,omitempty"`
 	// The leader's wall clock when it began (Unix milliseconds).
-	SinceMs       int64             `protobuf:"varint,5,opt,name=since_ms,json=sinceMs,proto3" json:"since_ms,omitempty"`
-	Labels        map[string]string `protobuf:"bytes,6,rep,name=labels,proto3" json:"labels,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	SinceMs int64             `protobuf:"varint,5,opt,name=since_ms,json=sinceMs,proto3" json:"since_ms,omitempty"`
+	Labels  map[string]string `protobuf:"bytes,6,rep,name=labels,proto3" json:"labels,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// How long a hold or a term was waited for.
+	WaitedMs int64 `protobuf:"varint,7,opt,name=waited_ms,json=waitedMs,proto3" json:"waited_ms,omitempty"`
+	// The authenticated user who asked for a hold, a term, an instance or a membership.
+	User          string `protobuf:"bytes,8,opt,name=user,proto3" json:"user,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -485,6 +489,20 @@ func (x *Card) GetLabels() map[string]string {
 		return x.Labels
 	}
 	return nil
+}
+
+func (x *Card) GetWaitedMs() int64 {
+	if x != nil {
+		return x.WaitedMs
+	}
+	return 0
+}
+
+func (x *Card) GetUser() string {
+	if x != nil {
+		return x.User
+	}
+	return ""
 }
 
 // TimeLimit is the time limit of a hold or a term, from format 18. It is absent if there is none.
@@ -722,19 +740,21 @@ var File_conclave_log_v1_types_proto protoreflect.FileDescriptor
 
 const file_conclave_log_v1_types_proto_rawDesc = "" +
 	"\n" +
-	"\x1bconclave/log/v1/types.proto\x12\x0fconclave.log.v1\"^\n" +
+	"\x1bconclave/log/v1/types.proto\x12\x0fconclave.log.v1\x1a\x1bconclave/log/v1/marks.proto\"^\n" +
 	"\tRequestId\x12\x16\n" +
 	"\x06client\x18\x01 \x01(\tR\x06client\x12\x1a\n" +
 	"\bsequence\x18\x02 \x01(\x04R\bsequence\x12\x1d\n" +
 	"\n" +
-	"done_below\x18\x03 \x01(\x04R\tdoneBelow\"\xf3\x01\n" +
+	"done_below\x18\x03 \x01(\x04R\tdoneBelow\"\xb8\x02\n" +
 	"\x04Card\x12\x1a\n" +
 	"\bidentity\x18\x01 \x01(\tR\bidentity\x12\x12\n" +
 	"\x04host\x18\x02 \x01(\tR\x04host\x12\x10\n" +
 	"\x03pid\x18\x03 \x01(\x03R\x03pid\x12\x18\n" +
 	"\apurpose\x18\x04 \x01(\tR\apurpose\x12\x19\n" +
 	"\bsince_ms\x18\x05 \x01(\x03R\asinceMs\x129\n" +
-	"\x06labels\x18\x06 \x03(\v2!.conclave.log.v1.Card.LabelsEntryR\x06labels\x1a9\n" +
+	"\x06labels\x18\x06 \x03(\v2!.conclave.log.v1.Card.LabelsEntryR\x06labels\x12%\n" +
+	"\twaited_ms\x18\a \x01(\x03B\b\xaa\xf4\xbc\x8e\f\x02\b\x12R\bwaitedMs\x12\x1c\n" +
+	"\x04user\x18\b \x01(\tB\b\xaa\xf4\xbc\x8e\f\x02\b\x12R\x04user\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"A\n" +
@@ -870,6 +890,7 @@ func file_conclave_log_v1_types_proto_init() {
 	if File_conclave_log_v1_types_proto != nil {
 		return
 	}
+	file_conclave_log_v1_marks_proto_init()
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{

@@ -753,222 +753,6 @@ func (x *WaitGraphMutex) GetWaitedSinceMs() int64 {
 	return 0
 }
 
-// EndedHold describes a hold that has ended. Times are Unix milliseconds.
-type EndedHold struct {
-	state   protoimpl.MessageState `protogen:"open.v1"`
-	Name    string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	Token   int64                  `protobuf:"varint,2,opt,name=token,proto3" json:"token,omitempty"`
-	Slot    uint32                 `protobuf:"varint,3,opt,name=slot,proto3" json:"slot,omitempty"`
-	LeaseId int64                  `protobuf:"varint,4,opt,name=lease_id,json=leaseId,proto3" json:"lease_id,omitempty"`
-	Card    *v1.Card               `protobuf:"bytes,5,opt,name=card,proto3" json:"card,omitempty"`
-	EndedMs int64                  `protobuf:"varint,6,opt,name=ended_ms,json=endedMs,proto3" json:"ended_ms,omitempty"`
-	// Whether the mutex had waiters.
-	Contended bool `protobuf:"varint,7,opt,name=contended,proto3" json:"contended,omitempty"`
-	// As in LostEvent, and empty if the holder released it. Only ListHolds sets them.
-	Cause         string `protobuf:"bytes,8,opt,name=cause,proto3" json:"cause,omitempty"`
-	Reason        string `protobuf:"bytes,9,opt,name=reason,proto3" json:"reason,omitempty"`
-	Actor         string `protobuf:"bytes,10,opt,name=actor,proto3" json:"actor,omitempty"`
-	User          string `protobuf:"bytes,11,opt,name=user,proto3" json:"user,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *EndedHold) Reset() {
-	*x = EndedHold{}
-	mi := &file_conclave_query_v1_mutex_proto_msgTypes[10]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *EndedHold) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*EndedHold) ProtoMessage() {}
-
-func (x *EndedHold) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_query_v1_mutex_proto_msgTypes[10]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use EndedHold.ProtoReflect.Descriptor instead.
-func (*EndedHold) Descriptor() ([]byte, []int) {
-	return file_conclave_query_v1_mutex_proto_rawDescGZIP(), []int{10}
-}
-
-func (x *EndedHold) GetName() string {
-	if x != nil {
-		return x.Name
-	}
-	return ""
-}
-
-func (x *EndedHold) GetToken() int64 {
-	if x != nil {
-		return x.Token
-	}
-	return 0
-}
-
-func (x *EndedHold) GetSlot() uint32 {
-	if x != nil {
-		return x.Slot
-	}
-	return 0
-}
-
-func (x *EndedHold) GetLeaseId() int64 {
-	if x != nil {
-		return x.LeaseId
-	}
-	return 0
-}
-
-func (x *EndedHold) GetCard() *v1.Card {
-	if x != nil {
-		return x.Card
-	}
-	return nil
-}
-
-func (x *EndedHold) GetEndedMs() int64 {
-	if x != nil {
-		return x.EndedMs
-	}
-	return 0
-}
-
-func (x *EndedHold) GetContended() bool {
-	if x != nil {
-		return x.Contended
-	}
-	return false
-}
-
-func (x *EndedHold) GetCause() string {
-	if x != nil {
-		return x.Cause
-	}
-	return ""
-}
-
-func (x *EndedHold) GetReason() string {
-	if x != nil {
-		return x.Reason
-	}
-	return ""
-}
-
-func (x *EndedHold) GetActor() string {
-	if x != nil {
-		return x.Actor
-	}
-	return ""
-}
-
-func (x *EndedHold) GetUser() string {
-	if x != nil {
-		return x.User
-	}
-	return ""
-}
-
-// ListHolds is a query for the latest holds of a mutex that this replica remembers, newest first.
-type ListHolds struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *ListHolds) Reset() {
-	*x = ListHolds{}
-	mi := &file_conclave_query_v1_mutex_proto_msgTypes[11]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *ListHolds) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*ListHolds) ProtoMessage() {}
-
-func (x *ListHolds) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_query_v1_mutex_proto_msgTypes[11]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use ListHolds.ProtoReflect.Descriptor instead.
-func (*ListHolds) Descriptor() ([]byte, []int) {
-	return file_conclave_query_v1_mutex_proto_rawDescGZIP(), []int{11}
-}
-
-func (x *ListHolds) GetName() string {
-	if x != nil {
-		return x.Name
-	}
-	return ""
-}
-
-type ListHoldsResult struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Holds         []*EndedHold           `protobuf:"bytes,1,rep,name=holds,proto3" json:"holds,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *ListHoldsResult) Reset() {
-	*x = ListHoldsResult{}
-	mi := &file_conclave_query_v1_mutex_proto_msgTypes[12]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *ListHoldsResult) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*ListHoldsResult) ProtoMessage() {}
-
-func (x *ListHoldsResult) ProtoReflect() protoreflect.Message {
-	mi := &file_conclave_query_v1_mutex_proto_msgTypes[12]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use ListHoldsResult.ProtoReflect.Descriptor instead.
-func (*ListHoldsResult) Descriptor() ([]byte, []int) {
-	return file_conclave_query_v1_mutex_proto_rawDescGZIP(), []int{12}
-}
-
-func (x *ListHoldsResult) GetHolds() []*EndedHold {
-	if x != nil {
-		return x.Holds
-	}
-	return nil
-}
-
 var File_conclave_query_v1_mutex_proto protoreflect.FileDescriptor
 
 const file_conclave_query_v1_mutex_proto_rawDesc = "" +
@@ -1033,24 +817,7 @@ const file_conclave_query_v1_mutex_proto_rawDesc = "" +
 	"\ttruncated\x18\x03 \x01(\bR\ttruncated\"l\n" +
 	"\x0eWaitGraphMutex\x122\n" +
 	"\x05mutex\x18\x01 \x01(\v2\x1c.conclave.query.v1.MutexInfoR\x05mutex\x12&\n" +
-	"\x0fwaited_since_ms\x18\x02 \x01(\x03R\rwaitedSinceMs\"\xa0\x02\n" +
-	"\tEndedHold\x12\x12\n" +
-	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
-	"\x05token\x18\x02 \x01(\x03R\x05token\x12\x12\n" +
-	"\x04slot\x18\x03 \x01(\rR\x04slot\x12\x19\n" +
-	"\blease_id\x18\x04 \x01(\x03R\aleaseId\x12)\n" +
-	"\x04card\x18\x05 \x01(\v2\x15.conclave.log.v1.CardR\x04card\x12\x19\n" +
-	"\bended_ms\x18\x06 \x01(\x03R\aendedMs\x12\x1c\n" +
-	"\tcontended\x18\a \x01(\bR\tcontended\x12\x14\n" +
-	"\x05cause\x18\b \x01(\tR\x05cause\x12\x16\n" +
-	"\x06reason\x18\t \x01(\tR\x06reason\x12\x14\n" +
-	"\x05actor\x18\n" +
-	" \x01(\tR\x05actor\x12\x12\n" +
-	"\x04user\x18\v \x01(\tR\x04user\"\x1f\n" +
-	"\tListHolds\x12\x12\n" +
-	"\x04name\x18\x01 \x01(\tR\x04name\"E\n" +
-	"\x0fListHoldsResult\x122\n" +
-	"\x05holds\x18\x01 \x03(\v2\x1c.conclave.query.v1.EndedHoldR\x05holdsB\xcd\x01\n" +
+	"\x0fwaited_since_ms\x18\x02 \x01(\x03R\rwaitedSinceMsB\xcd\x01\n" +
 	"\x15com.conclave.query.v1B\n" +
 	"MutexProtoP\x01ZBgithub.com/conclavehq/conclave/proto/gen/conclave/query/v1;queryv1\xa2\x02\x03CQX\xaa\x02\x11Conclave.Query.V1\xca\x02\x11Conclave\\Query\\V1\xe2\x02\x1dConclave\\Query\\V1\\GPBMetadata\xea\x02\x13Conclave::Query::V1b\x06proto3"
 
@@ -1066,7 +833,7 @@ func file_conclave_query_v1_mutex_proto_rawDescGZIP() []byte {
 	return file_conclave_query_v1_mutex_proto_rawDescData
 }
 
-var file_conclave_query_v1_mutex_proto_msgTypes = make([]protoimpl.MessageInfo, 13)
+var file_conclave_query_v1_mutex_proto_msgTypes = make([]protoimpl.MessageInfo, 10)
 var file_conclave_query_v1_mutex_proto_goTypes = []any{
 	(*MutexHold)(nil),          // 0: conclave.query.v1.MutexHold
 	(*MutexWaiter)(nil),        // 1: conclave.query.v1.MutexWaiter
@@ -1078,37 +845,32 @@ var file_conclave_query_v1_mutex_proto_goTypes = []any{
 	(*GetWaitGraph)(nil),       // 7: conclave.query.v1.GetWaitGraph
 	(*GetWaitGraphResult)(nil), // 8: conclave.query.v1.GetWaitGraphResult
 	(*WaitGraphMutex)(nil),     // 9: conclave.query.v1.WaitGraphMutex
-	(*EndedHold)(nil),          // 10: conclave.query.v1.EndedHold
-	(*ListHolds)(nil),          // 11: conclave.query.v1.ListHolds
-	(*ListHoldsResult)(nil),    // 12: conclave.query.v1.ListHoldsResult
-	(*v1.Card)(nil),            // 13: conclave.log.v1.Card
-	(*v1.LockPart)(nil),        // 14: conclave.log.v1.LockPart
-	(*v1.MutexBreak)(nil),      // 15: conclave.log.v1.MutexBreak
-	(*Visible)(nil),            // 16: conclave.query.v1.Visible
-	(*v1.Blocked)(nil),         // 17: conclave.log.v1.Blocked
+	(*v1.Card)(nil),            // 10: conclave.log.v1.Card
+	(*v1.LockPart)(nil),        // 11: conclave.log.v1.LockPart
+	(*v1.MutexBreak)(nil),      // 12: conclave.log.v1.MutexBreak
+	(*Visible)(nil),            // 13: conclave.query.v1.Visible
+	(*v1.Blocked)(nil),         // 14: conclave.log.v1.Blocked
 }
 var file_conclave_query_v1_mutex_proto_depIdxs = []int32{
-	13, // 0: conclave.query.v1.MutexHold.card:type_name -> conclave.log.v1.Card
-	13, // 1: conclave.query.v1.MutexWaiter.card:type_name -> conclave.log.v1.Card
-	14, // 2: conclave.query.v1.MutexWaiter.parts:type_name -> conclave.log.v1.LockPart
+	10, // 0: conclave.query.v1.MutexHold.card:type_name -> conclave.log.v1.Card
+	10, // 1: conclave.query.v1.MutexWaiter.card:type_name -> conclave.log.v1.Card
+	11, // 2: conclave.query.v1.MutexWaiter.parts:type_name -> conclave.log.v1.LockPart
 	0,  // 3: conclave.query.v1.MutexInfo.hold:type_name -> conclave.query.v1.MutexHold
 	1,  // 4: conclave.query.v1.MutexInfo.waiters:type_name -> conclave.query.v1.MutexWaiter
-	15, // 5: conclave.query.v1.MutexInfo.last_break:type_name -> conclave.log.v1.MutexBreak
+	12, // 5: conclave.query.v1.MutexInfo.last_break:type_name -> conclave.log.v1.MutexBreak
 	0,  // 6: conclave.query.v1.MutexInfo.sharers:type_name -> conclave.query.v1.MutexHold
 	2,  // 7: conclave.query.v1.GetMutexResult.mutex:type_name -> conclave.query.v1.MutexInfo
-	16, // 8: conclave.query.v1.ListMutexes.visible:type_name -> conclave.query.v1.Visible
+	13, // 8: conclave.query.v1.ListMutexes.visible:type_name -> conclave.query.v1.Visible
 	2,  // 9: conclave.query.v1.ListMutexesResult.mutexes:type_name -> conclave.query.v1.MutexInfo
-	16, // 10: conclave.query.v1.GetWaitGraph.visible:type_name -> conclave.query.v1.Visible
+	13, // 10: conclave.query.v1.GetWaitGraph.visible:type_name -> conclave.query.v1.Visible
 	9,  // 11: conclave.query.v1.GetWaitGraphResult.mutexes:type_name -> conclave.query.v1.WaitGraphMutex
-	17, // 12: conclave.query.v1.GetWaitGraphResult.waits:type_name -> conclave.log.v1.Blocked
+	14, // 12: conclave.query.v1.GetWaitGraphResult.waits:type_name -> conclave.log.v1.Blocked
 	2,  // 13: conclave.query.v1.WaitGraphMutex.mutex:type_name -> conclave.query.v1.MutexInfo
-	13, // 14: conclave.query.v1.EndedHold.card:type_name -> conclave.log.v1.Card
-	10, // 15: conclave.query.v1.ListHoldsResult.holds:type_name -> conclave.query.v1.EndedHold
-	16, // [16:16] is the sub-list for method output_type
-	16, // [16:16] is the sub-list for method input_type
-	16, // [16:16] is the sub-list for extension type_name
-	16, // [16:16] is the sub-list for extension extendee
-	0,  // [0:16] is the sub-list for field type_name
+	14, // [14:14] is the sub-list for method output_type
+	14, // [14:14] is the sub-list for method input_type
+	14, // [14:14] is the sub-list for extension type_name
+	14, // [14:14] is the sub-list for extension extendee
+	0,  // [0:14] is the sub-list for field type_name
 }
 
 func init() { file_conclave_query_v1_mutex_proto_init() }
@@ -1124,7 +886,7 @@ func file_conclave_query_v1_mutex_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_conclave_query_v1_mutex_proto_rawDesc), len(file_conclave_query_v1_mutex_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   13,
+			NumMessages:   10,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

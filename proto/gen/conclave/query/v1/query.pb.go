@@ -109,7 +109,6 @@ type Query struct {
 	//	*Query_GetMutex
 	//	*Query_ListMutexes
 	//	*Query_GetWaitGraph
-	//	*Query_ListHolds
 	//	*Query_GetElection
 	//	*Query_ListElections
 	//	*Query_GetJob
@@ -131,6 +130,7 @@ type Query struct {
 	//	*Query_GetStatus
 	//	*Query_GetRights
 	//	*Query_GetHead
+	//	*Query_GetHistory
 	//	*Query_GetTicket
 	//	*Query_GetImport
 	//	*Query_ExportKeys
@@ -345,15 +345,6 @@ func (x *Query) GetGetWaitGraph() *GetWaitGraph {
 	return nil
 }
 
-func (x *Query) GetListHolds() *ListHolds {
-	if x != nil {
-		if x, ok := x.Body.(*Query_ListHolds); ok {
-			return x.ListHolds
-		}
-	}
-	return nil
-}
-
 func (x *Query) GetGetElection() *GetElection {
 	if x != nil {
 		if x, ok := x.Body.(*Query_GetElection); ok {
@@ -538,6 +529,15 @@ func (x *Query) GetGetHead() *GetHead {
 	if x != nil {
 		if x, ok := x.Body.(*Query_GetHead); ok {
 			return x.GetHead
+		}
+	}
+	return nil
+}
+
+func (x *Query) GetGetHistory() *GetHistory {
+	if x != nil {
+		if x, ok := x.Body.(*Query_GetHistory); ok {
+			return x.GetHistory
 		}
 	}
 	return nil
@@ -738,10 +738,6 @@ type Query_GetWaitGraph struct {
 	GetWaitGraph *GetWaitGraph `protobuf:"bytes,32,opt,name=get_wait_graph,json=getWaitGraph,proto3,oneof"`
 }
 
-type Query_ListHolds struct {
-	ListHolds *ListHolds `protobuf:"bytes,33,opt,name=list_holds,json=listHolds,proto3,oneof"`
-}
-
 type Query_GetElection struct {
 	GetElection *GetElection `protobuf:"bytes,40,opt,name=get_election,json=getElection,proto3,oneof"`
 }
@@ -824,6 +820,10 @@ type Query_GetRights struct {
 
 type Query_GetHead struct {
 	GetHead *GetHead `protobuf:"bytes,74,opt,name=get_head,json=getHead,proto3,oneof"`
+}
+
+type Query_GetHistory struct {
+	GetHistory *GetHistory `protobuf:"bytes,75,opt,name=get_history,json=getHistory,proto3,oneof"`
 }
 
 type Query_GetTicket struct {
@@ -914,8 +914,6 @@ func (*Query_ListMutexes) isQuery_Body() {}
 
 func (*Query_GetWaitGraph) isQuery_Body() {}
 
-func (*Query_ListHolds) isQuery_Body() {}
-
 func (*Query_GetElection) isQuery_Body() {}
 
 func (*Query_ListElections) isQuery_Body() {}
@@ -957,6 +955,8 @@ func (*Query_GetStatus) isQuery_Body() {}
 func (*Query_GetRights) isQuery_Body() {}
 
 func (*Query_GetHead) isQuery_Body() {}
+
+func (*Query_GetHistory) isQuery_Body() {}
 
 func (*Query_GetTicket) isQuery_Body() {}
 
@@ -1013,7 +1013,6 @@ type Answer struct {
 	//	*Answer_GetMutex
 	//	*Answer_ListMutexes
 	//	*Answer_GetWaitGraph
-	//	*Answer_ListHolds
 	//	*Answer_GetElection
 	//	*Answer_ListElections
 	//	*Answer_GetJob
@@ -1035,6 +1034,7 @@ type Answer struct {
 	//	*Answer_GetStatus
 	//	*Answer_GetRights
 	//	*Answer_GetHead
+	//	*Answer_GetHistory
 	//	*Answer_GetTicket
 	//	*Answer_GetImport
 	//	*Answer_ExportKeys
@@ -1263,15 +1263,6 @@ func (x *Answer) GetGetWaitGraph() *GetWaitGraphResult {
 	return nil
 }
 
-func (x *Answer) GetListHolds() *ListHoldsResult {
-	if x != nil {
-		if x, ok := x.Body.(*Answer_ListHolds); ok {
-			return x.ListHolds
-		}
-	}
-	return nil
-}
-
 func (x *Answer) GetGetElection() *GetElectionResult {
 	if x != nil {
 		if x, ok := x.Body.(*Answer_GetElection); ok {
@@ -1456,6 +1447,15 @@ func (x *Answer) GetGetHead() *GetHeadResult {
 	if x != nil {
 		if x, ok := x.Body.(*Answer_GetHead); ok {
 			return x.GetHead
+		}
+	}
+	return nil
+}
+
+func (x *Answer) GetGetHistory() *GetHistoryResult {
+	if x != nil {
+		if x, ok := x.Body.(*Answer_GetHistory); ok {
+			return x.GetHistory
 		}
 	}
 	return nil
@@ -1655,10 +1655,6 @@ type Answer_GetWaitGraph struct {
 	GetWaitGraph *GetWaitGraphResult `protobuf:"bytes,32,opt,name=get_wait_graph,json=getWaitGraph,proto3,oneof"`
 }
 
-type Answer_ListHolds struct {
-	ListHolds *ListHoldsResult `protobuf:"bytes,33,opt,name=list_holds,json=listHolds,proto3,oneof"`
-}
-
 type Answer_GetElection struct {
 	GetElection *GetElectionResult `protobuf:"bytes,40,opt,name=get_election,json=getElection,proto3,oneof"`
 }
@@ -1741,6 +1737,10 @@ type Answer_GetRights struct {
 
 type Answer_GetHead struct {
 	GetHead *GetHeadResult `protobuf:"bytes,74,opt,name=get_head,json=getHead,proto3,oneof"`
+}
+
+type Answer_GetHistory struct {
+	GetHistory *GetHistoryResult `protobuf:"bytes,75,opt,name=get_history,json=getHistory,proto3,oneof"`
 }
 
 type Answer_GetTicket struct {
@@ -1831,8 +1831,6 @@ func (*Answer_ListMutexes) isAnswer_Body() {}
 
 func (*Answer_GetWaitGraph) isAnswer_Body() {}
 
-func (*Answer_ListHolds) isAnswer_Body() {}
-
 func (*Answer_GetElection) isAnswer_Body() {}
 
 func (*Answer_ListElections) isAnswer_Body() {}
@@ -1874,6 +1872,8 @@ func (*Answer_GetStatus) isAnswer_Body() {}
 func (*Answer_GetRights) isAnswer_Body() {}
 
 func (*Answer_GetHead) isAnswer_Body() {}
+
+func (*Answer_GetHistory) isAnswer_Body() {}
 
 func (*Answer_GetTicket) isAnswer_Body() {}
 
@@ -2053,7 +2053,7 @@ type Event struct {
 	//	*Event_Lease
 	//	*Event_Mutex
 	//	*Event_System
-	//	*Event_HoldEnded
+	//	*Event_History
 	//	*Event_JobEnd
 	//	*Event_Group
 	Body          isEvent_Body `protobuf_oneof:"body"`
@@ -2184,10 +2184,10 @@ func (x *Event) GetSystem() *SystemEvent {
 	return nil
 }
 
-func (x *Event) GetHoldEnded() *EndedHold {
+func (x *Event) GetHistory() *v1.HistoryRecord {
 	if x != nil {
-		if x, ok := x.Body.(*Event_HoldEnded); ok {
-			return x.HoldEnded
+		if x, ok := x.Body.(*Event_History); ok {
+			return x.History
 		}
 	}
 	return nil
@@ -2248,9 +2248,9 @@ type Event_System struct {
 	System *SystemEvent `protobuf:"bytes,17,opt,name=system,proto3,oneof"`
 }
 
-type Event_HoldEnded struct {
-	// It has no subscribers: the replica keeps it for ListHolds.
-	HoldEnded *EndedHold `protobuf:"bytes,18,opt,name=hold_ended,json=holdEnded,proto3,oneof"`
+type Event_History struct {
+	// It has no subscribers: the node's journal keeps it.
+	History *v1.HistoryRecord `protobuf:"bytes,24,opt,name=history,proto3,oneof"`
 }
 
 type Event_JobEnd struct {
@@ -2277,7 +2277,7 @@ func (*Event_Mutex) isEvent_Body() {}
 
 func (*Event_System) isEvent_Body() {}
 
-func (*Event_HoldEnded) isEvent_Body() {}
+func (*Event_History) isEvent_Body() {}
 
 func (*Event_JobEnd) isEvent_Body() {}
 
@@ -2790,7 +2790,7 @@ var File_conclave_query_v1_query_proto protoreflect.FileDescriptor
 
 const file_conclave_query_v1_query_proto_rawDesc = "" +
 	"\n" +
-	"\x1dconclave/query/v1/query.proto\x12\x11conclave.query.v1\x1a\x18conclave/log/v1/kv.proto\x1a\x1bconclave/log/v1/marks.proto\x1a\x1bconclave/log/v1/queue.proto\x1a\x1econclave/log/v1/registry.proto\x1a\x1cconclave/log/v1/system.proto\x1a\x1bconclave/log/v1/types.proto\x1a\x1cconclave/query/v1/auth.proto\x1a\x1fconclave/query/v1/barrier.proto\x1a\x1fconclave/query/v1/counter.proto\x1a conclave/query/v1/election.proto\x1a\x1aconclave/query/v1/kv.proto\x1a\x1dconclave/query/v1/lease.proto\x1a\x1dconclave/query/v1/mutex.proto\x1a!conclave/query/v1/partition.proto\x1a\x1dconclave/query/v1/queue.proto\x1a\x1cconclave/query/v1/rate.proto\x1a conclave/query/v1/registry.proto\x1a\x1fconclave/query/v1/release.proto\x1a conclave/query/v1/schedule.proto\x1a\x1econclave/query/v1/system.proto\x1a conclave/query/v1/transfer.proto\"\xe9\x1f\n" +
+	"\x1dconclave/query/v1/query.proto\x12\x11conclave.query.v1\x1a\x1dconclave/log/v1/history.proto\x1a\x18conclave/log/v1/kv.proto\x1a\x1bconclave/log/v1/marks.proto\x1a\x1bconclave/log/v1/queue.proto\x1a\x1econclave/log/v1/registry.proto\x1a\x1cconclave/log/v1/system.proto\x1a\x1bconclave/log/v1/types.proto\x1a\x1cconclave/query/v1/auth.proto\x1a\x1fconclave/query/v1/barrier.proto\x1a\x1fconclave/query/v1/counter.proto\x1a conclave/query/v1/election.proto\x1a\x1fconclave/query/v1/history.proto\x1a\x1aconclave/query/v1/kv.proto\x1a\x1dconclave/query/v1/lease.proto\x1a\x1dconclave/query/v1/mutex.proto\x1a!conclave/query/v1/partition.proto\x1a\x1dconclave/query/v1/queue.proto\x1a\x1cconclave/query/v1/rate.proto\x1a conclave/query/v1/registry.proto\x1a\x1fconclave/query/v1/release.proto\x1a conclave/query/v1/schedule.proto\x1a\x1econclave/query/v1/system.proto\x1a conclave/query/v1/transfer.proto\"\xfe\x1f\n" +
 	"\x05Query\x12!\n" +
 	"\fnamespace_id\x18\x01 \x01(\rR\vnamespaceId\x12\x1f\n" +
 	"\vencode_keys\x18\x02 \x01(\bR\n" +
@@ -2814,9 +2814,7 @@ const file_conclave_query_v1_query_proto_rawDesc = "" +
 	"\rcheck_release\x18\x19 \x01(\v2\x1f.conclave.query.v1.CheckReleaseB\b\xaa\xf4\xbc\x8e\f\x02 \x10H\x00R\fcheckRelease\x12D\n" +
 	"\tget_mutex\x18\x1e \x01(\v2\x1b.conclave.query.v1.GetMutexB\b\xaa\xf4\xbc\x8e\f\x02 \x01H\x00R\bgetMutex\x12M\n" +
 	"\flist_mutexes\x18\x1f \x01(\v2\x1e.conclave.query.v1.ListMutexesB\b\xaa\xf4\xbc\x8e\f\x02 \x01H\x00R\vlistMutexes\x12Q\n" +
-	"\x0eget_wait_graph\x18  \x01(\v2\x1f.conclave.query.v1.GetWaitGraphB\b\xaa\xf4\xbc\x8e\f\x02 \x01H\x00R\fgetWaitGraph\x12G\n" +
-	"\n" +
-	"list_holds\x18! \x01(\v2\x1c.conclave.query.v1.ListHoldsB\b\xaa\xf4\xbc\x8e\f\x02 \x01H\x00R\tlistHolds\x12M\n" +
+	"\x0eget_wait_graph\x18  \x01(\v2\x1f.conclave.query.v1.GetWaitGraphB\b\xaa\xf4\xbc\x8e\f\x02 \x01H\x00R\fgetWaitGraph\x12M\n" +
 	"\fget_election\x18( \x01(\v2\x1e.conclave.query.v1.GetElectionB\b\xaa\xf4\xbc\x8e\f\x02 \x01H\x00R\vgetElection\x12S\n" +
 	"\x0elist_elections\x18) \x01(\v2 .conclave.query.v1.ListElectionsB\b\xaa\xf4\xbc\x8e\f\x02 \x01H\x00R\rlistElections\x12>\n" +
 	"\aget_job\x182 \x01(\v2\x19.conclave.query.v1.GetJobB\b\xaa\xf4\xbc\x8e\f\x02 \x01H\x00R\x06getJob\x12D\n" +
@@ -2843,7 +2841,9 @@ const file_conclave_query_v1_query_proto_rawDesc = "" +
 	"get_status\x18H \x01(\v2\x1c.conclave.query.v1.GetStatusB\b\xaa\xf4\xbc\x8e\f\x02 \bH\x00R\tgetStatus\x12G\n" +
 	"\n" +
 	"get_rights\x18I \x01(\v2\x1c.conclave.query.v1.GetRightsB\b\xaa\xf4\xbc\x8e\f\x02 \x10H\x00R\tgetRights\x12A\n" +
-	"\bget_head\x18J \x01(\v2\x1a.conclave.query.v1.GetHeadB\b\xaa\xf4\xbc\x8e\f\x02 \bH\x00R\agetHead\x12G\n" +
+	"\bget_head\x18J \x01(\v2\x1a.conclave.query.v1.GetHeadB\b\xaa\xf4\xbc\x8e\f\x02 \bH\x00R\agetHead\x12J\n" +
+	"\vget_history\x18K \x01(\v2\x1d.conclave.query.v1.GetHistoryB\b\xaa\xf4\xbc\x8e\f\x02 \bH\x00R\n" +
+	"getHistory\x12G\n" +
 	"\n" +
 	"get_ticket\x18P \x01(\v2\x1c.conclave.query.v1.GetTicketB\b\xaa\xf4\xbc\x8e\f\x02 \bH\x00R\tgetTicket\x12G\n" +
 	"\n" +
@@ -2865,7 +2865,8 @@ const file_conclave_query_v1_query_proto_rawDesc = "" +
 	"\tget_group\x18\x82\x01 \x01(\v2\x1b.conclave.query.v1.GetGroupB\b\xaa\xf4\xbc\x8e\f\x02 \x01H\x00R\bgetGroup\x12K\n" +
 	"\vlist_groups\x18\x83\x01 \x01(\v2\x1d.conclave.query.v1.ListGroupsB\b\xaa\xf4\xbc\x8e\f\x02 \x01H\x00R\n" +
 	"listGroupsB\x06\n" +
-	"\x04bodyJ\x04\b;\x10<R\x0efind_evictable\"\xe1\x1e\n" +
+	"\x04bodyJ\x04\b!\x10\"J\x04\b;\x10<R\n" +
+	"list_holdsR\x0efind_evictable\"\xf6\x1e\n" +
 	"\x06Answer\x122\n" +
 	"\arefusal\x18\x01 \x01(\v2\x18.conclave.log.v1.RefusalR\arefusal\x12\x1a\n" +
 	"\brevision\x18\x02 \x01(\x03R\brevision\x12!\n" +
@@ -2890,9 +2891,7 @@ const file_conclave_query_v1_query_proto_rawDesc = "" +
 	"\rcheck_release\x18\x19 \x01(\v2%.conclave.query.v1.CheckReleaseResultH\x00R\fcheckRelease\x12@\n" +
 	"\tget_mutex\x18\x1e \x01(\v2!.conclave.query.v1.GetMutexResultH\x00R\bgetMutex\x12I\n" +
 	"\flist_mutexes\x18\x1f \x01(\v2$.conclave.query.v1.ListMutexesResultH\x00R\vlistMutexes\x12M\n" +
-	"\x0eget_wait_graph\x18  \x01(\v2%.conclave.query.v1.GetWaitGraphResultH\x00R\fgetWaitGraph\x12C\n" +
-	"\n" +
-	"list_holds\x18! \x01(\v2\".conclave.query.v1.ListHoldsResultH\x00R\tlistHolds\x12I\n" +
+	"\x0eget_wait_graph\x18  \x01(\v2%.conclave.query.v1.GetWaitGraphResultH\x00R\fgetWaitGraph\x12I\n" +
 	"\fget_election\x18( \x01(\v2$.conclave.query.v1.GetElectionResultH\x00R\vgetElection\x12O\n" +
 	"\x0elist_elections\x18) \x01(\v2&.conclave.query.v1.ListElectionsResultH\x00R\rlistElections\x12:\n" +
 	"\aget_job\x182 \x01(\v2\x1f.conclave.query.v1.GetJobResultH\x00R\x06getJob\x12@\n" +
@@ -2919,7 +2918,9 @@ const file_conclave_query_v1_query_proto_rawDesc = "" +
 	"get_status\x18H \x01(\v2\".conclave.query.v1.GetStatusResultH\x00R\tgetStatus\x12:\n" +
 	"\n" +
 	"get_rights\x18I \x01(\v2\x19.conclave.query.v1.RightsH\x00R\tgetRights\x12=\n" +
-	"\bget_head\x18J \x01(\v2 .conclave.query.v1.GetHeadResultH\x00R\agetHead\x12?\n" +
+	"\bget_head\x18J \x01(\v2 .conclave.query.v1.GetHeadResultH\x00R\agetHead\x12F\n" +
+	"\vget_history\x18K \x01(\v2#.conclave.query.v1.GetHistoryResultH\x00R\n" +
+	"getHistory\x12?\n" +
 	"\n" +
 	"get_ticket\x18P \x01(\v2\x1e.conclave.query.v1.TicketEventH\x00R\tgetTicket\x12C\n" +
 	"\n" +
@@ -2941,7 +2942,8 @@ const file_conclave_query_v1_query_proto_rawDesc = "" +
 	"\tget_group\x18\x82\x01 \x01(\v2!.conclave.query.v1.GetGroupResultH\x00R\bgetGroup\x12G\n" +
 	"\vlist_groups\x18\x83\x01 \x01(\v2#.conclave.query.v1.ListGroupsResultH\x00R\n" +
 	"listGroupsB\x06\n" +
-	"\x04bodyJ\x04\b;\x10<R\x0efind_evictable\"#\n" +
+	"\x04bodyJ\x04\b!\x10\"J\x04\b;\x10<R\n" +
+	"list_holdsR\x0efind_evictable\"#\n" +
 	"\tGetTicket\x12\x16\n" +
 	"\x06ticket\x18\x01 \x01(\x03R\x06ticket\"\xd4\x01\n" +
 	"\vTicketEvent\x12\x16\n" +
@@ -2950,7 +2952,7 @@ const file_conclave_query_v1_query_proto_rawDesc = "" +
 	"\x05token\x18\x03 \x01(\x03R\x05token\x12/\n" +
 	"\x04jobs\x18\x04 \x03(\v2\x1b.conclave.log.v1.ClaimedJobR\x04jobs\x12\x16\n" +
 	"\x06detail\x18\x05 \x01(\tR\x06detail\x12\x14\n" +
-	"\x05slots\x18\x06 \x03(\rR\x05slots\"\xc3\x05\n" +
+	"\x05slots\x18\x06 \x03(\rR\x05slots\"\xd2\x05\n" +
 	"\x05Event\x12!\n" +
 	"\fnamespace_id\x18\x01 \x01(\rR\vnamespaceId\x12\x1a\n" +
 	"\brevision\x18\x02 \x01(\x03R\brevision\x12,\n" +
@@ -2962,12 +2964,12 @@ const file_conclave_query_v1_query_proto_rawDesc = "" +
 	"\binstance\x18\x0e \x01(\v2 .conclave.query.v1.InstanceEventH\x00R\binstance\x125\n" +
 	"\x05lease\x18\x0f \x01(\v2\x1d.conclave.query.v1.LeaseEventH\x00R\x05lease\x125\n" +
 	"\x05mutex\x18\x10 \x01(\v2\x1d.conclave.query.v1.MutexEventH\x00R\x05mutex\x128\n" +
-	"\x06system\x18\x11 \x01(\v2\x1e.conclave.query.v1.SystemEventH\x00R\x06system\x12=\n" +
-	"\n" +
-	"hold_ended\x18\x12 \x01(\v2\x1c.conclave.query.v1.EndedHoldH\x00R\tholdEnded\x129\n" +
+	"\x06system\x18\x11 \x01(\v2\x1e.conclave.query.v1.SystemEventH\x00R\x06system\x12:\n" +
+	"\ahistory\x18\x18 \x01(\v2\x1e.conclave.log.v1.HistoryRecordH\x00R\ahistory\x129\n" +
 	"\ajob_end\x18\x13 \x01(\v2\x1e.conclave.query.v1.JobEndEventH\x00R\x06jobEnd\x125\n" +
 	"\x05group\x18\x16 \x01(\v2\x1d.conclave.query.v1.GroupEventH\x00R\x05groupB\x06\n" +
-	"\x04body\"\x82\x03\n" +
+	"\x04bodyJ\x04\b\x12\x10\x13R\n" +
+	"hold_ended\"\x82\x03\n" +
 	"\tLostEvent\x125\n" +
 	"\x04kind\x18\x01 \x01(\x0e2!.conclave.query.v1.LostEvent.KindR\x04kind\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x14\n" +
@@ -3065,28 +3067,28 @@ var file_conclave_query_v1_query_proto_goTypes = []any{
 	(*GetMutex)(nil),               // 26: conclave.query.v1.GetMutex
 	(*ListMutexes)(nil),            // 27: conclave.query.v1.ListMutexes
 	(*GetWaitGraph)(nil),           // 28: conclave.query.v1.GetWaitGraph
-	(*ListHolds)(nil),              // 29: conclave.query.v1.ListHolds
-	(*GetElection)(nil),            // 30: conclave.query.v1.GetElection
-	(*ListElections)(nil),          // 31: conclave.query.v1.ListElections
-	(*GetJob)(nil),                 // 32: conclave.query.v1.GetJob
-	(*PeekJobs)(nil),               // 33: conclave.query.v1.PeekJobs
-	(*GetQueue)(nil),               // 34: conclave.query.v1.GetQueue
-	(*ListQueues)(nil),             // 35: conclave.query.v1.ListQueues
-	(*SearchJobs)(nil),             // 36: conclave.query.v1.SearchJobs
-	(*GroupDeadJobs)(nil),          // 37: conclave.query.v1.GroupDeadJobs
-	(*ListWorkers)(nil),            // 38: conclave.query.v1.ListWorkers
-	(*ListLanes)(nil),              // 39: conclave.query.v1.ListLanes
-	(*GetJobOutcome)(nil),          // 40: conclave.query.v1.GetJobOutcome
-	(*ListInstances)(nil),          // 41: conclave.query.v1.ListInstances
-	(*ListServices)(nil),           // 42: conclave.query.v1.ListServices
-	(*ListNodes)(nil),              // 43: conclave.query.v1.ListNodes
-	(*ListNamespaces)(nil),         // 44: conclave.query.v1.ListNamespaces
-	(*GetPlacement)(nil),           // 45: conclave.query.v1.GetPlacement
-	(*GetUsage)(nil),               // 46: conclave.query.v1.GetUsage
-	(*FindRequest)(nil),            // 47: conclave.query.v1.FindRequest
-	(*GetStatus)(nil),              // 48: conclave.query.v1.GetStatus
-	(*GetRights)(nil),              // 49: conclave.query.v1.GetRights
-	(*GetHead)(nil),                // 50: conclave.query.v1.GetHead
+	(*GetElection)(nil),            // 29: conclave.query.v1.GetElection
+	(*ListElections)(nil),          // 30: conclave.query.v1.ListElections
+	(*GetJob)(nil),                 // 31: conclave.query.v1.GetJob
+	(*PeekJobs)(nil),               // 32: conclave.query.v1.PeekJobs
+	(*GetQueue)(nil),               // 33: conclave.query.v1.GetQueue
+	(*ListQueues)(nil),             // 34: conclave.query.v1.ListQueues
+	(*SearchJobs)(nil),             // 35: conclave.query.v1.SearchJobs
+	(*GroupDeadJobs)(nil),          // 36: conclave.query.v1.GroupDeadJobs
+	(*ListWorkers)(nil),            // 37: conclave.query.v1.ListWorkers
+	(*ListLanes)(nil),              // 38: conclave.query.v1.ListLanes
+	(*GetJobOutcome)(nil),          // 39: conclave.query.v1.GetJobOutcome
+	(*ListInstances)(nil),          // 40: conclave.query.v1.ListInstances
+	(*ListServices)(nil),           // 41: conclave.query.v1.ListServices
+	(*ListNodes)(nil),              // 42: conclave.query.v1.ListNodes
+	(*ListNamespaces)(nil),         // 43: conclave.query.v1.ListNamespaces
+	(*GetPlacement)(nil),           // 44: conclave.query.v1.GetPlacement
+	(*GetUsage)(nil),               // 45: conclave.query.v1.GetUsage
+	(*FindRequest)(nil),            // 46: conclave.query.v1.FindRequest
+	(*GetStatus)(nil),              // 47: conclave.query.v1.GetStatus
+	(*GetRights)(nil),              // 48: conclave.query.v1.GetRights
+	(*GetHead)(nil),                // 49: conclave.query.v1.GetHead
+	(*GetHistory)(nil),             // 50: conclave.query.v1.GetHistory
 	(*GetImport)(nil),              // 51: conclave.query.v1.GetImport
 	(*ExportKeys)(nil),             // 52: conclave.query.v1.ExportKeys
 	(*GetRate)(nil),                // 53: conclave.query.v1.GetRate
@@ -3117,28 +3119,28 @@ var file_conclave_query_v1_query_proto_goTypes = []any{
 	(*GetMutexResult)(nil),         // 78: conclave.query.v1.GetMutexResult
 	(*ListMutexesResult)(nil),      // 79: conclave.query.v1.ListMutexesResult
 	(*GetWaitGraphResult)(nil),     // 80: conclave.query.v1.GetWaitGraphResult
-	(*ListHoldsResult)(nil),        // 81: conclave.query.v1.ListHoldsResult
-	(*GetElectionResult)(nil),      // 82: conclave.query.v1.GetElectionResult
-	(*ListElectionsResult)(nil),    // 83: conclave.query.v1.ListElectionsResult
-	(*GetJobResult)(nil),           // 84: conclave.query.v1.GetJobResult
-	(*PeekJobsResult)(nil),         // 85: conclave.query.v1.PeekJobsResult
-	(*GetQueueResult)(nil),         // 86: conclave.query.v1.GetQueueResult
-	(*ListQueuesResult)(nil),       // 87: conclave.query.v1.ListQueuesResult
-	(*SearchJobsResult)(nil),       // 88: conclave.query.v1.SearchJobsResult
-	(*GroupDeadJobsResult)(nil),    // 89: conclave.query.v1.GroupDeadJobsResult
-	(*ListWorkersResult)(nil),      // 90: conclave.query.v1.ListWorkersResult
-	(*ListLanesResult)(nil),        // 91: conclave.query.v1.ListLanesResult
-	(*GetJobOutcomeResult)(nil),    // 92: conclave.query.v1.GetJobOutcomeResult
-	(*ListInstancesResult)(nil),    // 93: conclave.query.v1.ListInstancesResult
-	(*ListServicesResult)(nil),     // 94: conclave.query.v1.ListServicesResult
-	(*ListNodesResult)(nil),        // 95: conclave.query.v1.ListNodesResult
-	(*ListNamespacesResult)(nil),   // 96: conclave.query.v1.ListNamespacesResult
-	(*GetPlacementResult)(nil),     // 97: conclave.query.v1.GetPlacementResult
-	(*GetUsageResult)(nil),         // 98: conclave.query.v1.GetUsageResult
-	(*FindRequestResult)(nil),      // 99: conclave.query.v1.FindRequestResult
-	(*GetStatusResult)(nil),        // 100: conclave.query.v1.GetStatusResult
-	(*Rights)(nil),                 // 101: conclave.query.v1.Rights
-	(*GetHeadResult)(nil),          // 102: conclave.query.v1.GetHeadResult
+	(*GetElectionResult)(nil),      // 81: conclave.query.v1.GetElectionResult
+	(*ListElectionsResult)(nil),    // 82: conclave.query.v1.ListElectionsResult
+	(*GetJobResult)(nil),           // 83: conclave.query.v1.GetJobResult
+	(*PeekJobsResult)(nil),         // 84: conclave.query.v1.PeekJobsResult
+	(*GetQueueResult)(nil),         // 85: conclave.query.v1.GetQueueResult
+	(*ListQueuesResult)(nil),       // 86: conclave.query.v1.ListQueuesResult
+	(*SearchJobsResult)(nil),       // 87: conclave.query.v1.SearchJobsResult
+	(*GroupDeadJobsResult)(nil),    // 88: conclave.query.v1.GroupDeadJobsResult
+	(*ListWorkersResult)(nil),      // 89: conclave.query.v1.ListWorkersResult
+	(*ListLanesResult)(nil),        // 90: conclave.query.v1.ListLanesResult
+	(*GetJobOutcomeResult)(nil),    // 91: conclave.query.v1.GetJobOutcomeResult
+	(*ListInstancesResult)(nil),    // 92: conclave.query.v1.ListInstancesResult
+	(*ListServicesResult)(nil),     // 93: conclave.query.v1.ListServicesResult
+	(*ListNodesResult)(nil),        // 94: conclave.query.v1.ListNodesResult
+	(*ListNamespacesResult)(nil),   // 95: conclave.query.v1.ListNamespacesResult
+	(*GetPlacementResult)(nil),     // 96: conclave.query.v1.GetPlacementResult
+	(*GetUsageResult)(nil),         // 97: conclave.query.v1.GetUsageResult
+	(*FindRequestResult)(nil),      // 98: conclave.query.v1.FindRequestResult
+	(*GetStatusResult)(nil),        // 99: conclave.query.v1.GetStatusResult
+	(*Rights)(nil),                 // 100: conclave.query.v1.Rights
+	(*GetHeadResult)(nil),          // 101: conclave.query.v1.GetHeadResult
+	(*GetHistoryResult)(nil),       // 102: conclave.query.v1.GetHistoryResult
 	(*GetImportResult)(nil),        // 103: conclave.query.v1.GetImportResult
 	(*ExportKeysResult)(nil),       // 104: conclave.query.v1.ExportKeysResult
 	(*GetRateResult)(nil),          // 105: conclave.query.v1.GetRateResult
@@ -3155,7 +3157,7 @@ var file_conclave_query_v1_query_proto_goTypes = []any{
 	(v1.TicketOutcome)(0),          // 116: conclave.log.v1.TicketOutcome
 	(*v1.ClaimedJob)(nil),          // 117: conclave.log.v1.ClaimedJob
 	(*KVEvent)(nil),                // 118: conclave.query.v1.KVEvent
-	(*EndedHold)(nil),              // 119: conclave.query.v1.EndedHold
+	(*v1.HistoryRecord)(nil),       // 119: conclave.log.v1.HistoryRecord
 	(*JobEndEvent)(nil),            // 120: conclave.query.v1.JobEndEvent
 	(*Leader)(nil),                 // 121: conclave.query.v1.Leader
 	(*v1.Instance)(nil),            // 122: conclave.log.v1.Instance
@@ -3180,28 +3182,28 @@ var file_conclave_query_v1_query_proto_depIdxs = []int32{
 	26,  // 13: conclave.query.v1.Query.get_mutex:type_name -> conclave.query.v1.GetMutex
 	27,  // 14: conclave.query.v1.Query.list_mutexes:type_name -> conclave.query.v1.ListMutexes
 	28,  // 15: conclave.query.v1.Query.get_wait_graph:type_name -> conclave.query.v1.GetWaitGraph
-	29,  // 16: conclave.query.v1.Query.list_holds:type_name -> conclave.query.v1.ListHolds
-	30,  // 17: conclave.query.v1.Query.get_election:type_name -> conclave.query.v1.GetElection
-	31,  // 18: conclave.query.v1.Query.list_elections:type_name -> conclave.query.v1.ListElections
-	32,  // 19: conclave.query.v1.Query.get_job:type_name -> conclave.query.v1.GetJob
-	33,  // 20: conclave.query.v1.Query.peek_jobs:type_name -> conclave.query.v1.PeekJobs
-	34,  // 21: conclave.query.v1.Query.get_queue:type_name -> conclave.query.v1.GetQueue
-	35,  // 22: conclave.query.v1.Query.list_queues:type_name -> conclave.query.v1.ListQueues
-	36,  // 23: conclave.query.v1.Query.search_jobs:type_name -> conclave.query.v1.SearchJobs
-	37,  // 24: conclave.query.v1.Query.group_dead_jobs:type_name -> conclave.query.v1.GroupDeadJobs
-	38,  // 25: conclave.query.v1.Query.list_workers:type_name -> conclave.query.v1.ListWorkers
-	39,  // 26: conclave.query.v1.Query.list_lanes:type_name -> conclave.query.v1.ListLanes
-	40,  // 27: conclave.query.v1.Query.get_job_outcome:type_name -> conclave.query.v1.GetJobOutcome
-	41,  // 28: conclave.query.v1.Query.list_instances:type_name -> conclave.query.v1.ListInstances
-	42,  // 29: conclave.query.v1.Query.list_services:type_name -> conclave.query.v1.ListServices
-	43,  // 30: conclave.query.v1.Query.list_nodes:type_name -> conclave.query.v1.ListNodes
-	44,  // 31: conclave.query.v1.Query.list_namespaces:type_name -> conclave.query.v1.ListNamespaces
-	45,  // 32: conclave.query.v1.Query.get_placement:type_name -> conclave.query.v1.GetPlacement
-	46,  // 33: conclave.query.v1.Query.get_usage:type_name -> conclave.query.v1.GetUsage
-	47,  // 34: conclave.query.v1.Query.find_request:type_name -> conclave.query.v1.FindRequest
-	48,  // 35: conclave.query.v1.Query.get_status:type_name -> conclave.query.v1.GetStatus
-	49,  // 36: conclave.query.v1.Query.get_rights:type_name -> conclave.query.v1.GetRights
-	50,  // 37: conclave.query.v1.Query.get_head:type_name -> conclave.query.v1.GetHead
+	29,  // 16: conclave.query.v1.Query.get_election:type_name -> conclave.query.v1.GetElection
+	30,  // 17: conclave.query.v1.Query.list_elections:type_name -> conclave.query.v1.ListElections
+	31,  // 18: conclave.query.v1.Query.get_job:type_name -> conclave.query.v1.GetJob
+	32,  // 19: conclave.query.v1.Query.peek_jobs:type_name -> conclave.query.v1.PeekJobs
+	33,  // 20: conclave.query.v1.Query.get_queue:type_name -> conclave.query.v1.GetQueue
+	34,  // 21: conclave.query.v1.Query.list_queues:type_name -> conclave.query.v1.ListQueues
+	35,  // 22: conclave.query.v1.Query.search_jobs:type_name -> conclave.query.v1.SearchJobs
+	36,  // 23: conclave.query.v1.Query.group_dead_jobs:type_name -> conclave.query.v1.GroupDeadJobs
+	37,  // 24: conclave.query.v1.Query.list_workers:type_name -> conclave.query.v1.ListWorkers
+	38,  // 25: conclave.query.v1.Query.list_lanes:type_name -> conclave.query.v1.ListLanes
+	39,  // 26: conclave.query.v1.Query.get_job_outcome:type_name -> conclave.query.v1.GetJobOutcome
+	40,  // 27: conclave.query.v1.Query.list_instances:type_name -> conclave.query.v1.ListInstances
+	41,  // 28: conclave.query.v1.Query.list_services:type_name -> conclave.query.v1.ListServices
+	42,  // 29: conclave.query.v1.Query.list_nodes:type_name -> conclave.query.v1.ListNodes
+	43,  // 30: conclave.query.v1.Query.list_namespaces:type_name -> conclave.query.v1.ListNamespaces
+	44,  // 31: conclave.query.v1.Query.get_placement:type_name -> conclave.query.v1.GetPlacement
+	45,  // 32: conclave.query.v1.Query.get_usage:type_name -> conclave.query.v1.GetUsage
+	46,  // 33: conclave.query.v1.Query.find_request:type_name -> conclave.query.v1.FindRequest
+	47,  // 34: conclave.query.v1.Query.get_status:type_name -> conclave.query.v1.GetStatus
+	48,  // 35: conclave.query.v1.Query.get_rights:type_name -> conclave.query.v1.GetRights
+	49,  // 36: conclave.query.v1.Query.get_head:type_name -> conclave.query.v1.GetHead
+	50,  // 37: conclave.query.v1.Query.get_history:type_name -> conclave.query.v1.GetHistory
 	3,   // 38: conclave.query.v1.Query.get_ticket:type_name -> conclave.query.v1.GetTicket
 	51,  // 39: conclave.query.v1.Query.get_import:type_name -> conclave.query.v1.GetImport
 	52,  // 40: conclave.query.v1.Query.export_keys:type_name -> conclave.query.v1.ExportKeys
@@ -3233,28 +3235,28 @@ var file_conclave_query_v1_query_proto_depIdxs = []int32{
 	78,  // 66: conclave.query.v1.Answer.get_mutex:type_name -> conclave.query.v1.GetMutexResult
 	79,  // 67: conclave.query.v1.Answer.list_mutexes:type_name -> conclave.query.v1.ListMutexesResult
 	80,  // 68: conclave.query.v1.Answer.get_wait_graph:type_name -> conclave.query.v1.GetWaitGraphResult
-	81,  // 69: conclave.query.v1.Answer.list_holds:type_name -> conclave.query.v1.ListHoldsResult
-	82,  // 70: conclave.query.v1.Answer.get_election:type_name -> conclave.query.v1.GetElectionResult
-	83,  // 71: conclave.query.v1.Answer.list_elections:type_name -> conclave.query.v1.ListElectionsResult
-	84,  // 72: conclave.query.v1.Answer.get_job:type_name -> conclave.query.v1.GetJobResult
-	85,  // 73: conclave.query.v1.Answer.peek_jobs:type_name -> conclave.query.v1.PeekJobsResult
-	86,  // 74: conclave.query.v1.Answer.get_queue:type_name -> conclave.query.v1.GetQueueResult
-	87,  // 75: conclave.query.v1.Answer.list_queues:type_name -> conclave.query.v1.ListQueuesResult
-	88,  // 76: conclave.query.v1.Answer.search_jobs:type_name -> conclave.query.v1.SearchJobsResult
-	89,  // 77: conclave.query.v1.Answer.group_dead_jobs:type_name -> conclave.query.v1.GroupDeadJobsResult
-	90,  // 78: conclave.query.v1.Answer.list_workers:type_name -> conclave.query.v1.ListWorkersResult
-	91,  // 79: conclave.query.v1.Answer.list_lanes:type_name -> conclave.query.v1.ListLanesResult
-	92,  // 80: conclave.query.v1.Answer.get_job_outcome:type_name -> conclave.query.v1.GetJobOutcomeResult
-	93,  // 81: conclave.query.v1.Answer.list_instances:type_name -> conclave.query.v1.ListInstancesResult
-	94,  // 82: conclave.query.v1.Answer.list_services:type_name -> conclave.query.v1.ListServicesResult
-	95,  // 83: conclave.query.v1.Answer.list_nodes:type_name -> conclave.query.v1.ListNodesResult
-	96,  // 84: conclave.query.v1.Answer.list_namespaces:type_name -> conclave.query.v1.ListNamespacesResult
-	97,  // 85: conclave.query.v1.Answer.get_placement:type_name -> conclave.query.v1.GetPlacementResult
-	98,  // 86: conclave.query.v1.Answer.get_usage:type_name -> conclave.query.v1.GetUsageResult
-	99,  // 87: conclave.query.v1.Answer.find_request:type_name -> conclave.query.v1.FindRequestResult
-	100, // 88: conclave.query.v1.Answer.get_status:type_name -> conclave.query.v1.GetStatusResult
-	101, // 89: conclave.query.v1.Answer.get_rights:type_name -> conclave.query.v1.Rights
-	102, // 90: conclave.query.v1.Answer.get_head:type_name -> conclave.query.v1.GetHeadResult
+	81,  // 69: conclave.query.v1.Answer.get_election:type_name -> conclave.query.v1.GetElectionResult
+	82,  // 70: conclave.query.v1.Answer.list_elections:type_name -> conclave.query.v1.ListElectionsResult
+	83,  // 71: conclave.query.v1.Answer.get_job:type_name -> conclave.query.v1.GetJobResult
+	84,  // 72: conclave.query.v1.Answer.peek_jobs:type_name -> conclave.query.v1.PeekJobsResult
+	85,  // 73: conclave.query.v1.Answer.get_queue:type_name -> conclave.query.v1.GetQueueResult
+	86,  // 74: conclave.query.v1.Answer.list_queues:type_name -> conclave.query.v1.ListQueuesResult
+	87,  // 75: conclave.query.v1.Answer.search_jobs:type_name -> conclave.query.v1.SearchJobsResult
+	88,  // 76: conclave.query.v1.Answer.group_dead_jobs:type_name -> conclave.query.v1.GroupDeadJobsResult
+	89,  // 77: conclave.query.v1.Answer.list_workers:type_name -> conclave.query.v1.ListWorkersResult
+	90,  // 78: conclave.query.v1.Answer.list_lanes:type_name -> conclave.query.v1.ListLanesResult
+	91,  // 79: conclave.query.v1.Answer.get_job_outcome:type_name -> conclave.query.v1.GetJobOutcomeResult
+	92,  // 80: conclave.query.v1.Answer.list_instances:type_name -> conclave.query.v1.ListInstancesResult
+	93,  // 81: conclave.query.v1.Answer.list_services:type_name -> conclave.query.v1.ListServicesResult
+	94,  // 82: conclave.query.v1.Answer.list_nodes:type_name -> conclave.query.v1.ListNodesResult
+	95,  // 83: conclave.query.v1.Answer.list_namespaces:type_name -> conclave.query.v1.ListNamespacesResult
+	96,  // 84: conclave.query.v1.Answer.get_placement:type_name -> conclave.query.v1.GetPlacementResult
+	97,  // 85: conclave.query.v1.Answer.get_usage:type_name -> conclave.query.v1.GetUsageResult
+	98,  // 86: conclave.query.v1.Answer.find_request:type_name -> conclave.query.v1.FindRequestResult
+	99,  // 87: conclave.query.v1.Answer.get_status:type_name -> conclave.query.v1.GetStatusResult
+	100, // 88: conclave.query.v1.Answer.get_rights:type_name -> conclave.query.v1.Rights
+	101, // 89: conclave.query.v1.Answer.get_head:type_name -> conclave.query.v1.GetHeadResult
+	102, // 90: conclave.query.v1.Answer.get_history:type_name -> conclave.query.v1.GetHistoryResult
 	4,   // 91: conclave.query.v1.Answer.get_ticket:type_name -> conclave.query.v1.TicketEvent
 	103, // 92: conclave.query.v1.Answer.get_import:type_name -> conclave.query.v1.GetImportResult
 	104, // 93: conclave.query.v1.Answer.export_keys:type_name -> conclave.query.v1.ExportKeysResult
@@ -3279,7 +3281,7 @@ var file_conclave_query_v1_query_proto_depIdxs = []int32{
 	10,  // 112: conclave.query.v1.Event.lease:type_name -> conclave.query.v1.LeaseEvent
 	11,  // 113: conclave.query.v1.Event.mutex:type_name -> conclave.query.v1.MutexEvent
 	12,  // 114: conclave.query.v1.Event.system:type_name -> conclave.query.v1.SystemEvent
-	119, // 115: conclave.query.v1.Event.hold_ended:type_name -> conclave.query.v1.EndedHold
+	119, // 115: conclave.query.v1.Event.history:type_name -> conclave.log.v1.HistoryRecord
 	120, // 116: conclave.query.v1.Event.job_end:type_name -> conclave.query.v1.JobEndEvent
 	7,   // 117: conclave.query.v1.Event.group:type_name -> conclave.query.v1.GroupEvent
 	0,   // 118: conclave.query.v1.LostEvent.kind:type_name -> conclave.query.v1.LostEvent.Kind
@@ -3304,6 +3306,7 @@ func file_conclave_query_v1_query_proto_init() {
 	file_conclave_query_v1_barrier_proto_init()
 	file_conclave_query_v1_counter_proto_init()
 	file_conclave_query_v1_election_proto_init()
+	file_conclave_query_v1_history_proto_init()
 	file_conclave_query_v1_kv_proto_init()
 	file_conclave_query_v1_lease_proto_init()
 	file_conclave_query_v1_mutex_proto_init()
@@ -3332,7 +3335,6 @@ func file_conclave_query_v1_query_proto_init() {
 		(*Query_GetMutex)(nil),
 		(*Query_ListMutexes)(nil),
 		(*Query_GetWaitGraph)(nil),
-		(*Query_ListHolds)(nil),
 		(*Query_GetElection)(nil),
 		(*Query_ListElections)(nil),
 		(*Query_GetJob)(nil),
@@ -3354,6 +3356,7 @@ func file_conclave_query_v1_query_proto_init() {
 		(*Query_GetStatus)(nil),
 		(*Query_GetRights)(nil),
 		(*Query_GetHead)(nil),
+		(*Query_GetHistory)(nil),
 		(*Query_GetTicket)(nil),
 		(*Query_GetImport)(nil),
 		(*Query_ExportKeys)(nil),
@@ -3386,7 +3389,6 @@ func file_conclave_query_v1_query_proto_init() {
 		(*Answer_GetMutex)(nil),
 		(*Answer_ListMutexes)(nil),
 		(*Answer_GetWaitGraph)(nil),
-		(*Answer_ListHolds)(nil),
 		(*Answer_GetElection)(nil),
 		(*Answer_ListElections)(nil),
 		(*Answer_GetJob)(nil),
@@ -3408,6 +3410,7 @@ func file_conclave_query_v1_query_proto_init() {
 		(*Answer_GetStatus)(nil),
 		(*Answer_GetRights)(nil),
 		(*Answer_GetHead)(nil),
+		(*Answer_GetHistory)(nil),
 		(*Answer_GetTicket)(nil),
 		(*Answer_GetImport)(nil),
 		(*Answer_ExportKeys)(nil),
@@ -3432,7 +3435,7 @@ func file_conclave_query_v1_query_proto_init() {
 		(*Event_Lease)(nil),
 		(*Event_Mutex)(nil),
 		(*Event_System)(nil),
-		(*Event_HoldEnded)(nil),
+		(*Event_History)(nil),
 		(*Event_JobEnd)(nil),
 		(*Event_Group)(nil),
 	}

@@ -425,27 +425,6 @@ func (m *Query_GetWaitGraph) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 	}
 	return len(dAtA) - i, nil
 }
-func (m *Query_ListHolds) MarshalToVT(dAtA []byte) (int, error) {
-	size := m.SizeVT()
-	return m.MarshalToSizedBufferVT(dAtA[:size])
-}
-
-func (m *Query_ListHolds) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
-	i := len(dAtA)
-	if m.ListHolds != nil {
-		size, err := m.ListHolds.MarshalToSizedBufferVT(dAtA[:i])
-		if err != nil {
-			return 0, err
-		}
-		i -= size
-		i = protohelpers.EncodeVarint(dAtA, i, uint64(size))
-		i--
-		dAtA[i] = 0x2
-		i--
-		dAtA[i] = 0x8a
-	}
-	return len(dAtA) - i, nil
-}
 func (m *Query_GetElection) MarshalToVT(dAtA []byte) (int, error) {
 	size := m.SizeVT()
 	return m.MarshalToSizedBufferVT(dAtA[:size])
@@ -821,6 +800,27 @@ func (m *Query_GetHead) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		dAtA[i] = 0x4
 		i--
 		dAtA[i] = 0xd2
+	}
+	return len(dAtA) - i, nil
+}
+func (m *Query_GetHistory) MarshalToVT(dAtA []byte) (int, error) {
+	size := m.SizeVT()
+	return m.MarshalToSizedBufferVT(dAtA[:size])
+}
+
+func (m *Query_GetHistory) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
+	i := len(dAtA)
+	if m.GetHistory != nil {
+		size, err := m.GetHistory.MarshalToSizedBufferVT(dAtA[:i])
+		if err != nil {
+			return 0, err
+		}
+		i -= size
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(size))
+		i--
+		dAtA[i] = 0x4
+		i--
+		dAtA[i] = 0xda
 	}
 	return len(dAtA) - i, nil
 }
@@ -1612,27 +1612,6 @@ func (m *Answer_GetWaitGraph) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 	}
 	return len(dAtA) - i, nil
 }
-func (m *Answer_ListHolds) MarshalToVT(dAtA []byte) (int, error) {
-	size := m.SizeVT()
-	return m.MarshalToSizedBufferVT(dAtA[:size])
-}
-
-func (m *Answer_ListHolds) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
-	i := len(dAtA)
-	if m.ListHolds != nil {
-		size, err := m.ListHolds.MarshalToSizedBufferVT(dAtA[:i])
-		if err != nil {
-			return 0, err
-		}
-		i -= size
-		i = protohelpers.EncodeVarint(dAtA, i, uint64(size))
-		i--
-		dAtA[i] = 0x2
-		i--
-		dAtA[i] = 0x8a
-	}
-	return len(dAtA) - i, nil
-}
 func (m *Answer_GetElection) MarshalToVT(dAtA []byte) (int, error) {
 	size := m.SizeVT()
 	return m.MarshalToSizedBufferVT(dAtA[:size])
@@ -2008,6 +1987,27 @@ func (m *Answer_GetHead) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		dAtA[i] = 0x4
 		i--
 		dAtA[i] = 0xd2
+	}
+	return len(dAtA) - i, nil
+}
+func (m *Answer_GetHistory) MarshalToVT(dAtA []byte) (int, error) {
+	size := m.SizeVT()
+	return m.MarshalToSizedBufferVT(dAtA[:size])
+}
+
+func (m *Answer_GetHistory) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
+	i := len(dAtA)
+	if m.GetHistory != nil {
+		size, err := m.GetHistory.MarshalToSizedBufferVT(dAtA[:i])
+		if err != nil {
+			return 0, err
+		}
+		i -= size
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(size))
+		i--
+		dAtA[i] = 0x4
+		i--
+		dAtA[i] = 0xda
 	}
 	return len(dAtA) - i, nil
 }
@@ -2713,27 +2713,6 @@ func (m *Event_System) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 	}
 	return len(dAtA) - i, nil
 }
-func (m *Event_HoldEnded) MarshalToVT(dAtA []byte) (int, error) {
-	size := m.SizeVT()
-	return m.MarshalToSizedBufferVT(dAtA[:size])
-}
-
-func (m *Event_HoldEnded) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
-	i := len(dAtA)
-	if m.HoldEnded != nil {
-		size, err := m.HoldEnded.MarshalToSizedBufferVT(dAtA[:i])
-		if err != nil {
-			return 0, err
-		}
-		i -= size
-		i = protohelpers.EncodeVarint(dAtA, i, uint64(size))
-		i--
-		dAtA[i] = 0x1
-		i--
-		dAtA[i] = 0x92
-	}
-	return len(dAtA) - i, nil
-}
 func (m *Event_JobEnd) MarshalToVT(dAtA []byte) (int, error) {
 	size := m.SizeVT()
 	return m.MarshalToSizedBufferVT(dAtA[:size])
@@ -2773,6 +2752,39 @@ func (m *Event_Group) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		dAtA[i] = 0x1
 		i--
 		dAtA[i] = 0xb2
+	}
+	return len(dAtA) - i, nil
+}
+func (m *Event_History) MarshalToVT(dAtA []byte) (int, error) {
+	size := m.SizeVT()
+	return m.MarshalToSizedBufferVT(dAtA[:size])
+}
+
+func (m *Event_History) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
+	i := len(dAtA)
+	if m.History != nil {
+		if vtmsg, ok := interface{}(m.History).(interface {
+			MarshalToSizedBufferVT([]byte) (int, error)
+		}); ok {
+			size, err := vtmsg.MarshalToSizedBufferVT(dAtA[:i])
+			if err != nil {
+				return 0, err
+			}
+			i -= size
+			i = protohelpers.EncodeVarint(dAtA, i, uint64(size))
+		} else {
+			encoded, err := proto.Marshal(m.History)
+			if err != nil {
+				return 0, err
+			}
+			i -= len(encoded)
+			copy(dAtA[i:], encoded)
+			i = protohelpers.EncodeVarint(dAtA, i, uint64(len(encoded)))
+		}
+		i--
+		dAtA[i] = 0x1
+		i--
+		dAtA[i] = 0xc2
 	}
 	return len(dAtA) - i, nil
 }
@@ -3483,18 +3495,6 @@ func (m *Query_GetWaitGraph) SizeVT() (n int) {
 	}
 	return n
 }
-func (m *Query_ListHolds) SizeVT() (n int) {
-	if m == nil {
-		return 0
-	}
-	var l int
-	_ = l
-	if m.ListHolds != nil {
-		l = m.ListHolds.SizeVT()
-		n += 2 + l + protohelpers.SizeOfVarint(uint64(l))
-	}
-	return n
-}
 func (m *Query_GetElection) SizeVT() (n int) {
 	if m == nil {
 		return 0
@@ -3707,6 +3707,18 @@ func (m *Query_GetHead) SizeVT() (n int) {
 	_ = l
 	if m.GetHead != nil {
 		l = m.GetHead.SizeVT()
+		n += 2 + l + protohelpers.SizeOfVarint(uint64(l))
+	}
+	return n
+}
+func (m *Query_GetHistory) SizeVT() (n int) {
+	if m == nil {
+		return 0
+	}
+	var l int
+	_ = l
+	if m.GetHistory != nil {
+		l = m.GetHistory.SizeVT()
 		n += 2 + l + protohelpers.SizeOfVarint(uint64(l))
 	}
 	return n
@@ -4154,18 +4166,6 @@ func (m *Answer_GetWaitGraph) SizeVT() (n int) {
 	}
 	return n
 }
-func (m *Answer_ListHolds) SizeVT() (n int) {
-	if m == nil {
-		return 0
-	}
-	var l int
-	_ = l
-	if m.ListHolds != nil {
-		l = m.ListHolds.SizeVT()
-		n += 2 + l + protohelpers.SizeOfVarint(uint64(l))
-	}
-	return n
-}
 func (m *Answer_GetElection) SizeVT() (n int) {
 	if m == nil {
 		return 0
@@ -4378,6 +4378,18 @@ func (m *Answer_GetHead) SizeVT() (n int) {
 	_ = l
 	if m.GetHead != nil {
 		l = m.GetHead.SizeVT()
+		n += 2 + l + protohelpers.SizeOfVarint(uint64(l))
+	}
+	return n
+}
+func (m *Answer_GetHistory) SizeVT() (n int) {
+	if m == nil {
+		return 0
+	}
+	var l int
+	_ = l
+	if m.GetHistory != nil {
+		l = m.GetHistory.SizeVT()
 		n += 2 + l + protohelpers.SizeOfVarint(uint64(l))
 	}
 	return n
@@ -4756,18 +4768,6 @@ func (m *Event_System) SizeVT() (n int) {
 	}
 	return n
 }
-func (m *Event_HoldEnded) SizeVT() (n int) {
-	if m == nil {
-		return 0
-	}
-	var l int
-	_ = l
-	if m.HoldEnded != nil {
-		l = m.HoldEnded.SizeVT()
-		n += 2 + l + protohelpers.SizeOfVarint(uint64(l))
-	}
-	return n
-}
 func (m *Event_JobEnd) SizeVT() (n int) {
 	if m == nil {
 		return 0
@@ -4788,6 +4788,24 @@ func (m *Event_Group) SizeVT() (n int) {
 	_ = l
 	if m.Group != nil {
 		l = m.Group.SizeVT()
+		n += 2 + l + protohelpers.SizeOfVarint(uint64(l))
+	}
+	return n
+}
+func (m *Event_History) SizeVT() (n int) {
+	if m == nil {
+		return 0
+	}
+	var l int
+	_ = l
+	if m.History != nil {
+		if size, ok := interface{}(m.History).(interface {
+			SizeVT() int
+		}); ok {
+			l = size.SizeVT()
+		} else {
+			l = proto.Size(m.History)
+		}
 		n += 2 + l + protohelpers.SizeOfVarint(uint64(l))
 	}
 	return n
@@ -5349,24 +5367,6 @@ func (m *Query) UnmarshalVT(dAtA []byte) error {
 				m.Body = &Query_GetWaitGraph{GetWaitGraph: v}
 			}
 			iNdEx = postIndex
-		case 33:
-			next, postIndex, bad := decode.Bytes(dAtA, iNdEx, wire)
-			if bad != nil {
-				return bad
-			}
-			iNdEx = next
-			if oneof, ok := m.Body.(*Query_ListHolds); ok {
-				if err := oneof.ListHolds.UnmarshalVT(dAtA[iNdEx:postIndex]); err != nil {
-					return err
-				}
-			} else {
-				v := &ListHolds{}
-				if err := v.UnmarshalVT(dAtA[iNdEx:postIndex]); err != nil {
-					return err
-				}
-				m.Body = &Query_ListHolds{ListHolds: v}
-			}
-			iNdEx = postIndex
 		case 40:
 			next, postIndex, bad := decode.Bytes(dAtA, iNdEx, wire)
 			if bad != nil {
@@ -5689,6 +5689,24 @@ func (m *Query) UnmarshalVT(dAtA []byte) error {
 					return err
 				}
 				m.Body = &Query_GetHead{GetHead: v}
+			}
+			iNdEx = postIndex
+		case 75:
+			next, postIndex, bad := decode.Bytes(dAtA, iNdEx, wire)
+			if bad != nil {
+				return bad
+			}
+			iNdEx = next
+			if oneof, ok := m.Body.(*Query_GetHistory); ok {
+				if err := oneof.GetHistory.UnmarshalVT(dAtA[iNdEx:postIndex]); err != nil {
+					return err
+				}
+			} else {
+				v := &GetHistory{}
+				if err := v.UnmarshalVT(dAtA[iNdEx:postIndex]); err != nil {
+					return err
+				}
+				m.Body = &Query_GetHistory{GetHistory: v}
 			}
 			iNdEx = postIndex
 		case 80:
@@ -6414,24 +6432,6 @@ func (m *Answer) UnmarshalVT(dAtA []byte) error {
 				m.Body = &Answer_GetWaitGraph{GetWaitGraph: v}
 			}
 			iNdEx = postIndex
-		case 33:
-			next, postIndex, bad := decode.Bytes(dAtA, iNdEx, wire)
-			if bad != nil {
-				return bad
-			}
-			iNdEx = next
-			if oneof, ok := m.Body.(*Answer_ListHolds); ok {
-				if err := oneof.ListHolds.UnmarshalVT(dAtA[iNdEx:postIndex]); err != nil {
-					return err
-				}
-			} else {
-				v := &ListHoldsResult{}
-				if err := v.UnmarshalVT(dAtA[iNdEx:postIndex]); err != nil {
-					return err
-				}
-				m.Body = &Answer_ListHolds{ListHolds: v}
-			}
-			iNdEx = postIndex
 		case 40:
 			next, postIndex, bad := decode.Bytes(dAtA, iNdEx, wire)
 			if bad != nil {
@@ -6754,6 +6754,24 @@ func (m *Answer) UnmarshalVT(dAtA []byte) error {
 					return err
 				}
 				m.Body = &Answer_GetHead{GetHead: v}
+			}
+			iNdEx = postIndex
+		case 75:
+			next, postIndex, bad := decode.Bytes(dAtA, iNdEx, wire)
+			if bad != nil {
+				return bad
+			}
+			iNdEx = next
+			if oneof, ok := m.Body.(*Answer_GetHistory); ok {
+				if err := oneof.GetHistory.UnmarshalVT(dAtA[iNdEx:postIndex]); err != nil {
+					return err
+				}
+			} else {
+				v := &GetHistoryResult{}
+				if err := v.UnmarshalVT(dAtA[iNdEx:postIndex]); err != nil {
+					return err
+				}
+				m.Body = &Answer_GetHistory{GetHistory: v}
 			}
 			iNdEx = postIndex
 		case 80:
@@ -7510,24 +7528,6 @@ func (m *Event) UnmarshalVT(dAtA []byte) error {
 				m.Body = &Event_System{System: v}
 			}
 			iNdEx = postIndex
-		case 18:
-			next, postIndex, bad := decode.Bytes(dAtA, iNdEx, wire)
-			if bad != nil {
-				return bad
-			}
-			iNdEx = next
-			if oneof, ok := m.Body.(*Event_HoldEnded); ok {
-				if err := oneof.HoldEnded.UnmarshalVT(dAtA[iNdEx:postIndex]); err != nil {
-					return err
-				}
-			} else {
-				v := &EndedHold{}
-				if err := v.UnmarshalVT(dAtA[iNdEx:postIndex]); err != nil {
-					return err
-				}
-				m.Body = &Event_HoldEnded{HoldEnded: v}
-			}
-			iNdEx = postIndex
 		case 19:
 			next, postIndex, bad := decode.Bytes(dAtA, iNdEx, wire)
 			if bad != nil {
@@ -7562,6 +7562,40 @@ func (m *Event) UnmarshalVT(dAtA []byte) error {
 					return err
 				}
 				m.Body = &Event_Group{Group: v}
+			}
+			iNdEx = postIndex
+		case 24:
+			next, postIndex, bad := decode.Bytes(dAtA, iNdEx, wire)
+			if bad != nil {
+				return bad
+			}
+			iNdEx = next
+			if oneof, ok := m.Body.(*Event_History); ok {
+				if unmarshal, ok := interface{}(oneof.History).(interface {
+					UnmarshalVT([]byte) error
+				}); ok {
+					if err := unmarshal.UnmarshalVT(dAtA[iNdEx:postIndex]); err != nil {
+						return err
+					}
+				} else {
+					if err := proto.Unmarshal(dAtA[iNdEx:postIndex], oneof.History); err != nil {
+						return err
+					}
+				}
+			} else {
+				v := &v1.HistoryRecord{}
+				if unmarshal, ok := interface{}(v).(interface {
+					UnmarshalVT([]byte) error
+				}); ok {
+					if err := unmarshal.UnmarshalVT(dAtA[iNdEx:postIndex]); err != nil {
+						return err
+					}
+				} else {
+					if err := proto.Unmarshal(dAtA[iNdEx:postIndex], v); err != nil {
+						return err
+					}
+				}
+				m.Body = &Event_History{History: v}
 			}
 			iNdEx = postIndex
 		default:

@@ -633,6 +633,7 @@ type QueueStats struct {
 	// Set while jobs wait for claimed ones, unless a pause or the rate holds them back: for how long
 	// no job has been claimed.
 	StalledMs     *int64 `protobuf:"varint,20,opt,name=stalled_ms,json=stalledMs,proto3,oneof" json:"stalled_ms,omitempty"`
+	PausedLanes   int64  `protobuf:"varint,21,opt,name=paused_lanes,json=pausedLanes,proto3" json:"paused_lanes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -803,6 +804,13 @@ func (x *QueueStats) GetHeldBy() HeldBy {
 func (x *QueueStats) GetStalledMs() int64 {
 	if x != nil && x.StalledMs != nil {
 		return *x.StalledMs
+	}
+	return 0
+}
+
+func (x *QueueStats) GetPausedLanes() int64 {
+	if x != nil {
+		return x.PausedLanes
 	}
 	return 0
 }
@@ -2070,7 +2078,7 @@ const file_conclave_query_v1_queue_proto_rawDesc = "" +
 	"\x0eafter_priority\x18\x05 \x01(\x05R\rafterPriority\"T\n" +
 	"\x0ePeekJobsResult\x12.\n" +
 	"\x04jobs\x18\x01 \x03(\v2\x1a.conclave.query.v1.JobInfoR\x04jobs\x12\x12\n" +
-	"\x04more\x18\x02 \x01(\bR\x04more\"\xbd\x05\n" +
+	"\x04more\x18\x02 \x01(\bR\x04more\"\xe0\x05\n" +
 	"\n" +
 	"QueueStats\x12\x14\n" +
 	"\x05queue\x18\x01 \x01(\tR\x05queue\x12\x14\n" +
@@ -2095,7 +2103,8 @@ const file_conclave_query_v1_queue_proto_rawDesc = "" +
 	"\rresumes_in_ms\x18\x12 \x01(\x03R\vresumesInMs\x122\n" +
 	"\aheld_by\x18\x13 \x01(\x0e2\x19.conclave.query.v1.HeldByR\x06heldBy\x12\"\n" +
 	"\n" +
-	"stalled_ms\x18\x14 \x01(\x03H\x00R\tstalledMs\x88\x01\x01B\r\n" +
+	"stalled_ms\x18\x14 \x01(\x03H\x00R\tstalledMs\x88\x01\x01\x12!\n" +
+	"\fpaused_lanes\x18\x15 \x01(\x03R\vpausedLanesB\r\n" +
 	"\v_stalled_ms\"M\n" +
 	"\tListLanes\x12\x14\n" +
 	"\x05queue\x18\x01 \x01(\tR\x05queue\x12\x14\n" +

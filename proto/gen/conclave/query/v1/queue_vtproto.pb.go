@@ -549,6 +549,13 @@ func (m *QueueStats) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.PausedLanes != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.PausedLanes))
+		i--
+		dAtA[i] = 0x1
+		i--
+		dAtA[i] = 0xa8
+	}
 	if m.StalledMs != nil {
 		i = protohelpers.EncodeVarint(dAtA, i, uint64(*m.StalledMs))
 		i--
@@ -2077,6 +2084,9 @@ func (m *QueueStats) SizeVT() (n int) {
 	if m.StalledMs != nil {
 		n += 2 + protohelpers.SizeOfVarint(uint64(*m.StalledMs))
 	}
+	if m.PausedLanes != 0 {
+		n += 2 + protohelpers.SizeOfVarint(uint64(m.PausedLanes))
+	}
 	n += len(m.unknownFields)
 	return n
 }
@@ -3440,6 +3450,14 @@ func (m *QueueStats) UnmarshalVT(dAtA []byte) error {
 			iNdEx = next
 			v = int64(value)
 			m.StalledMs = &v
+		case 21:
+			m.PausedLanes = 0
+			value, next, bad := decode.Varint(dAtA, iNdEx, wire)
+			if bad != nil {
+				return bad
+			}
+			iNdEx = next
+			m.PausedLanes = int64(value)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

@@ -338,7 +338,9 @@ type PartitionRecord struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	LeaseId int64                  `protobuf:"varint,1,opt,name=lease_id,json=leaseId,proto3" json:"lease_id,omitempty"`
 	// The revision at which it was given, which is above the ticket of that membership.
-	Token         int64 `protobuf:"varint,2,opt,name=token,proto3" json:"token,omitempty"`
+	Token int64 `protobuf:"varint,2,opt,name=token,proto3" json:"token,omitempty"`
+	// The leader's wall clock at the assignment. Since command format 18.
+	SinceMs       int64 `protobuf:"varint,3,opt,name=since_ms,json=sinceMs,proto3" json:"since_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -387,6 +389,13 @@ func (x *PartitionRecord) GetToken() int64 {
 	return 0
 }
 
+func (x *PartitionRecord) GetSinceMs() int64 {
+	if x != nil {
+		return x.SinceMs
+	}
+	return 0
+}
+
 var File_conclave_storage_v1_partition_proto protoreflect.FileDescriptor
 
 const file_conclave_storage_v1_partition_proto_rawDesc = "" +
@@ -422,10 +431,11 @@ const file_conclave_storage_v1_partition_proto_rawDesc = "" +
 	"\aleaving\x18\v \x01(\bR\aleaving\"9\n" +
 	"\rPartitionSpan\x12\x14\n" +
 	"\x05first\x18\x01 \x01(\rR\x05first\x12\x12\n" +
-	"\x04last\x18\x02 \x01(\rR\x04last\"B\n" +
+	"\x04last\x18\x02 \x01(\rR\x04last\"]\n" +
 	"\x0fPartitionRecord\x12\x19\n" +
 	"\blease_id\x18\x01 \x01(\x03R\aleaseId\x12\x14\n" +
-	"\x05token\x18\x02 \x01(\x03R\x05tokenB\xdf\x01\n" +
+	"\x05token\x18\x02 \x01(\x03R\x05token\x12\x19\n" +
+	"\bsince_ms\x18\x03 \x01(\x03R\asinceMsB\xdf\x01\n" +
 	"\x17com.conclave.storage.v1B\x0ePartitionProtoP\x01ZFgithub.com/conclavehq/conclave/proto/gen/conclave/storage/v1;storagev1\xa2\x02\x03CSX\xaa\x02\x13Conclave.Storage.V1\xca\x02\x13Conclave\\Storage\\V1\xe2\x02\x1fConclave\\Storage\\V1\\GPBMetadata\xea\x02\x15Conclave::Storage::V1b\x06proto3"
 
 var (

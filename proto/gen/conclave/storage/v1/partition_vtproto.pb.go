@@ -114,6 +114,7 @@ func (m *PartitionRecord) CloneVT() *PartitionRecord {
 	r := new(PartitionRecord)
 	r.LeaseId = m.LeaseId
 	r.Token = m.Token
+	r.SinceMs = m.SinceMs
 	if len(m.unknownFields) > 0 {
 		r.unknownFields = make([]byte, len(m.unknownFields))
 		copy(r.unknownFields, m.unknownFields)
@@ -400,6 +401,11 @@ func (m *PartitionRecord) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.SinceMs != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.SinceMs))
+		i--
+		dAtA[i] = 0x18
+	}
 	if m.Token != 0 {
 		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.Token))
 		i--
@@ -534,6 +540,9 @@ func (m *PartitionRecord) SizeVT() (n int) {
 	}
 	if m.Token != 0 {
 		n += 1 + protohelpers.SizeOfVarint(uint64(m.Token))
+	}
+	if m.SinceMs != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.SinceMs))
 	}
 	n += len(m.unknownFields)
 	return n
@@ -941,6 +950,14 @@ func (m *PartitionRecord) UnmarshalVT(dAtA []byte) error {
 			}
 			iNdEx = next
 			m.Token = int64(value)
+		case 3:
+			m.SinceMs = 0
+			value, next, bad := decode.Varint(dAtA, iNdEx, wire)
+			if bad != nil {
+				return bad
+			}
+			iNdEx = next
+			m.SinceMs = int64(value)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

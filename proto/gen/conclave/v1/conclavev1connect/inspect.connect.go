@@ -41,6 +41,12 @@ const (
 	InspectServiceSearchResourcesProcedure = "/conclave.v1.InspectService/SearchResources"
 	// InspectServiceExplainProcedure is the fully-qualified name of the InspectService's Explain RPC.
 	InspectServiceExplainProcedure = "/conclave.v1.InspectService/Explain"
+	// InspectServiceGetHistoryProcedure is the fully-qualified name of the InspectService's GetHistory
+	// RPC.
+	InspectServiceGetHistoryProcedure = "/conclave.v1.InspectService/GetHistory"
+	// InspectServiceListContendedLocksProcedure is the fully-qualified name of the InspectService's
+	// ListContendedLocks RPC.
+	InspectServiceListContendedLocksProcedure = "/conclave.v1.InspectService/ListContendedLocks"
 	// InspectServiceListHoldsProcedure is the fully-qualified name of the InspectService's ListHolds
 	// RPC.
 	InspectServiceListHoldsProcedure = "/conclave.v1.InspectService/ListHolds"
@@ -80,7 +86,11 @@ type InspectServiceClient interface {
 	SearchResources(context.Context, *v1.SearchResourcesRequest) (*v1.SearchResourcesResponse, error)
 	// Explain describes what a resource is waiting for.
 	Explain(context.Context, *v1.ExplainRequest) (*v1.ExplainResponse, error)
-	// ListHolds returns the latest holds of a mutex, which each node keeps in memory.
+	// GetHistory lists who had locks, terms, instances and partitions, and why that ended.
+	GetHistory(context.Context, *v1.GetHistoryRequest) (*v1.GetHistoryResponse, error)
+	// ListContendedLocks lists the locks with the most waiting in a period.
+	ListContendedLocks(context.Context, *v1.ListContendedLocksRequest) (*v1.ListContendedLocksResponse, error)
+	// ListHolds returns the latest holds of a mutex in the history.
 	ListHolds(context.Context, *v1.ListHoldsRequest) (*v1.ListHoldsResponse, error)
 	// ListPossessions lists what a session holds, waits for and has registered, and its keys.
 	ListPossessions(context.Context, *v1.ListPossessionsRequest) (*v1.ListPossessionsResponse, error)
@@ -131,6 +141,20 @@ func NewInspectServiceClient(httpClient connect.HTTPClient, baseURL string, opts
 			httpClient,
 			baseURL+InspectServiceExplainProcedure,
 			connect.WithSchema(inspectServiceMethods.ByName("Explain")),
+			connect.WithIdempotency(connect.IdempotencyNoSideEffects),
+			connect.WithClientOptions(opts...),
+		),
+		getHistory: connect.NewClient[v1.GetHistoryRequest, v1.GetHistoryResponse](
+			httpClient,
+			baseURL+InspectServiceGetHistoryProcedure,
+			connect.WithSchema(inspectServiceMethods.ByName("GetHistory")),
+			connect.WithIdempotency(connect.IdempotencyNoSideEffects),
+			connect.WithClientOptions(opts...),
+		),
+		listContendedLocks: connect.NewClient[v1.ListContendedLocksRequest, v1.ListContendedLocksResponse](
+			httpClient,
+			baseURL+InspectServiceListContendedLocksProcedure,
+			connect.WithSchema(inspectServiceMethods.ByName("ListContendedLocks")),
 			connect.WithIdempotency(connect.IdempotencyNoSideEffects),
 			connect.WithClientOptions(opts...),
 		),
@@ -209,19 +233,21 @@ func NewInspectServiceClient(httpClient connect.HTTPClient, baseURL string, opts
 
 // inspectServiceClient implements InspectServiceClient.
 type inspectServiceClient struct {
-	getOverview     *connect.Client[v1.GetOverviewRequest, v1.GetOverviewResponse]
-	searchResources *connect.Client[v1.SearchResourcesRequest, v1.SearchResourcesResponse]
-	explain         *connect.Client[v1.ExplainRequest, v1.ExplainResponse]
-	listHolds       *connect.Client[v1.ListHoldsRequest, v1.ListHoldsResponse]
-	listPossessions *connect.Client[v1.ListPossessionsRequest, v1.ListPossessionsResponse]
-	getSeries       *connect.Client[v1.GetSeriesRequest, v1.GetSeriesResponse]
-	searchJobs      *connect.Client[v1.SearchJobsRequest, v1.SearchJobsResponse]
-	groupDeadJobs   *connect.Client[v1.GroupDeadJobsRequest, v1.GroupDeadJobsResponse]
-	listWorkers     *connect.Client[v1.ListWorkersRequest, v1.ListWorkersResponse]
-	listKeys        *connect.Client[v1.ListKeysRequest, v1.ListKeysResponse]
-	getKeyHistory   *connect.Client[v1.GetKeyHistoryRequest, v1.GetKeyHistoryResponse]
-	getClusterView  *connect.Client[v1.GetClusterViewRequest, v1.GetClusterViewResponse]
-	getPermissions  *connect.Client[v1.GetPermissionsRequest, v1.GetPermissionsResponse]
+	getOverview        *connect.Client[v1.GetOverviewRequest, v1.GetOverviewResponse]
+	searchResources    *connect.Client[v1.SearchResourcesRequest, v1.SearchResourcesResponse]
+	explain            *connect.Client[v1.ExplainRequest, v1.ExplainResponse]
+	getHistory         *connect.Client[v1.GetHistoryRequest, v1.GetHistoryResponse]
+	listContendedLocks *connect.Client[v1.ListContendedLocksRequest, v1.ListContendedLocksResponse]
+	listHolds          *connect.Client[v1.ListHoldsRequest, v1.ListHoldsResponse]
+	listPossessions    *connect.Client[v1.ListPossessionsRequest, v1.ListPossessionsResponse]
+	getSeries          *connect.Client[v1.GetSeriesRequest, v1.GetSeriesResponse]
+	searchJobs         *connect.Client[v1.SearchJobsRequest, v1.SearchJobsResponse]
+	groupDeadJobs      *connect.Client[v1.GroupDeadJobsRequest, v1.GroupDeadJobsResponse]
+	listWorkers        *connect.Client[v1.ListWorkersRequest, v1.ListWorkersResponse]
+	listKeys           *connect.Client[v1.ListKeysRequest, v1.ListKeysResponse]
+	getKeyHistory      *connect.Client[v1.GetKeyHistoryRequest, v1.GetKeyHistoryResponse]
+	getClusterView     *connect.Client[v1.GetClusterViewRequest, v1.GetClusterViewResponse]
+	getPermissions     *connect.Client[v1.GetPermissionsRequest, v1.GetPermissionsResponse]
 }
 
 // GetOverview calls conclave.v1.InspectService.GetOverview.
@@ -245,6 +271,24 @@ func (c *inspectServiceClient) SearchResources(ctx context.Context, req *v1.Sear
 // Explain calls conclave.v1.InspectService.Explain.
 func (c *inspectServiceClient) Explain(ctx context.Context, req *v1.ExplainRequest) (*v1.ExplainResponse, error) {
 	response, err := c.explain.CallUnary(ctx, connect.NewRequest(req))
+	if response != nil {
+		return response.Msg, err
+	}
+	return nil, err
+}
+
+// GetHistory calls conclave.v1.InspectService.GetHistory.
+func (c *inspectServiceClient) GetHistory(ctx context.Context, req *v1.GetHistoryRequest) (*v1.GetHistoryResponse, error) {
+	response, err := c.getHistory.CallUnary(ctx, connect.NewRequest(req))
+	if response != nil {
+		return response.Msg, err
+	}
+	return nil, err
+}
+
+// ListContendedLocks calls conclave.v1.InspectService.ListContendedLocks.
+func (c *inspectServiceClient) ListContendedLocks(ctx context.Context, req *v1.ListContendedLocksRequest) (*v1.ListContendedLocksResponse, error) {
+	response, err := c.listContendedLocks.CallUnary(ctx, connect.NewRequest(req))
 	if response != nil {
 		return response.Msg, err
 	}
@@ -349,7 +393,11 @@ type InspectServiceHandler interface {
 	SearchResources(context.Context, *v1.SearchResourcesRequest) (*v1.SearchResourcesResponse, error)
 	// Explain describes what a resource is waiting for.
 	Explain(context.Context, *v1.ExplainRequest) (*v1.ExplainResponse, error)
-	// ListHolds returns the latest holds of a mutex, which each node keeps in memory.
+	// GetHistory lists who had locks, terms, instances and partitions, and why that ended.
+	GetHistory(context.Context, *v1.GetHistoryRequest) (*v1.GetHistoryResponse, error)
+	// ListContendedLocks lists the locks with the most waiting in a period.
+	ListContendedLocks(context.Context, *v1.ListContendedLocksRequest) (*v1.ListContendedLocksResponse, error)
+	// ListHolds returns the latest holds of a mutex in the history.
 	ListHolds(context.Context, *v1.ListHoldsRequest) (*v1.ListHoldsResponse, error)
 	// ListPossessions lists what a session holds, waits for and has registered, and its keys.
 	ListPossessions(context.Context, *v1.ListPossessionsRequest) (*v1.ListPossessionsResponse, error)
@@ -396,6 +444,20 @@ func NewInspectServiceHandler(svc InspectServiceHandler, opts ...connect.Handler
 		InspectServiceExplainProcedure,
 		svc.Explain,
 		connect.WithSchema(inspectServiceMethods.ByName("Explain")),
+		connect.WithIdempotency(connect.IdempotencyNoSideEffects),
+		connect.WithHandlerOptions(opts...),
+	)
+	inspectServiceGetHistoryHandler := connect.NewUnaryHandlerSimple(
+		InspectServiceGetHistoryProcedure,
+		svc.GetHistory,
+		connect.WithSchema(inspectServiceMethods.ByName("GetHistory")),
+		connect.WithIdempotency(connect.IdempotencyNoSideEffects),
+		connect.WithHandlerOptions(opts...),
+	)
+	inspectServiceListContendedLocksHandler := connect.NewUnaryHandlerSimple(
+		InspectServiceListContendedLocksProcedure,
+		svc.ListContendedLocks,
+		connect.WithSchema(inspectServiceMethods.ByName("ListContendedLocks")),
 		connect.WithIdempotency(connect.IdempotencyNoSideEffects),
 		connect.WithHandlerOptions(opts...),
 	)
@@ -477,6 +539,10 @@ func NewInspectServiceHandler(svc InspectServiceHandler, opts ...connect.Handler
 			inspectServiceSearchResourcesHandler.ServeHTTP(w, r)
 		case InspectServiceExplainProcedure:
 			inspectServiceExplainHandler.ServeHTTP(w, r)
+		case InspectServiceGetHistoryProcedure:
+			inspectServiceGetHistoryHandler.ServeHTTP(w, r)
+		case InspectServiceListContendedLocksProcedure:
+			inspectServiceListContendedLocksHandler.ServeHTTP(w, r)
 		case InspectServiceListHoldsProcedure:
 			inspectServiceListHoldsHandler.ServeHTTP(w, r)
 		case InspectServiceListPossessionsProcedure:
@@ -516,6 +582,14 @@ func (UnimplementedInspectServiceHandler) SearchResources(context.Context, *v1.S
 
 func (UnimplementedInspectServiceHandler) Explain(context.Context, *v1.ExplainRequest) (*v1.ExplainResponse, error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("conclave.v1.InspectService.Explain is not implemented"))
+}
+
+func (UnimplementedInspectServiceHandler) GetHistory(context.Context, *v1.GetHistoryRequest) (*v1.GetHistoryResponse, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("conclave.v1.InspectService.GetHistory is not implemented"))
+}
+
+func (UnimplementedInspectServiceHandler) ListContendedLocks(context.Context, *v1.ListContendedLocksRequest) (*v1.ListContendedLocksResponse, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("conclave.v1.InspectService.ListContendedLocks is not implemented"))
 }
 
 func (UnimplementedInspectServiceHandler) ListHolds(context.Context, *v1.ListHoldsRequest) (*v1.ListHoldsResponse, error) {

@@ -68,6 +68,7 @@ public final class Wire {
       case "CounterService/GetCounter" -> new Method("CounterService/GetCounter", true, false, true);
       case "ElectionService/GetElection" -> new Method("ElectionService/GetElection", true, false, true);
       case "PartitionService/GetGroup" -> new Method("PartitionService/GetGroup", true, false, true);
+      case "InspectService/GetHistory" -> new Method("InspectService/GetHistory", true, false, true);
       case "TransferService/GetImport" -> new Method("TransferService/GetImport", true, false, true);
       case "QueueService/GetJob" -> new Method("QueueService/GetJob", true, false, true);
       case "InspectService/GetKeyHistory" -> new Method("InspectService/GetKeyHistory", true, false, true);
@@ -96,6 +97,7 @@ public final class Wire {
       case "BarrierService/LeaveBarrier" -> new Method("BarrierService/LeaveBarrier", true, true, false);
       case "PartitionService/LeaveGroup" -> new Method("PartitionService/LeaveGroup", true, true, false);
       case "BarrierService/ListBarriers" -> new Method("BarrierService/ListBarriers", true, false, true);
+      case "InspectService/ListContendedLocks" -> new Method("InspectService/ListContendedLocks", true, false, true);
       case "CounterService/ListCounters" -> new Method("CounterService/ListCounters", true, false, true);
       case "ElectionService/ListElections" -> new Method("ElectionService/ListElections", true, false, true);
       case "PartitionService/ListGroups" -> new Method("PartitionService/ListGroups", true, false, true);
@@ -4572,12 +4574,15 @@ public final class Wire {
     public PauseQueueRequest reason(String v) { reason = v; return this; }
     public Duration duration = null;
     public PauseQueueRequest duration(Duration v) { duration = v; return this; }
+    public boolean unlessPaused = false;
+    public PauseQueueRequest unlessPaused(boolean v) { unlessPaused = v; return this; }
     void writeFields(JsonGenerator g) throws IOException {
       if (!namespace.isEmpty()) { g.writeFieldName("namespace"); g.writeString(namespace); }
       if (requestId != null) { g.writeFieldName("requestId"); requestId.write(g); }
       if (!queue.isEmpty()) { g.writeFieldName("queue"); g.writeString(queue); }
       if (!reason.isEmpty()) { g.writeFieldName("reason"); g.writeString(reason); }
       if (duration != null) { g.writeFieldName("duration"); Json.writeDuration(g, duration); }
+      if (unlessPaused != false) { g.writeFieldName("unlessPaused"); g.writeBoolean(unlessPaused); }
     }
     public static PauseQueueRequest read(JsonParser p) throws IOException {
       var m = new PauseQueueRequest();
@@ -4588,6 +4593,7 @@ public final class Wire {
           case "queue" -> m.queue = Json.readString(p);
           case "reason" -> m.reason = Json.readString(p);
           case "duration" -> m.duration = Json.readDuration(p);
+          case "unlessPaused" -> m.unlessPaused = p.getBooleanValue();
           default -> p.skipChildren();
         }
       }
@@ -5038,6 +5044,8 @@ public final class Wire {
     public QueueStats heldBy(HeldBy v) { heldBy = v; return this; }
     public Duration stalled = null;
     public QueueStats stalled(Duration v) { stalled = v; return this; }
+    public long pausedLanes = 0;
+    public QueueStats pausedLanes(long v) { pausedLanes = v; return this; }
     void writeFields(JsonGenerator g) throws IOException {
       if (!queue.isEmpty()) { g.writeFieldName("queue"); g.writeString(queue); }
       if (ready != 0) { g.writeFieldName("ready"); Json.writeLong(g, ready); }
@@ -5057,6 +5065,7 @@ public final class Wire {
       if (pause != null) { g.writeFieldName("pause"); pause.write(g); }
       if (heldBy != HeldBy.UNSPECIFIED) { g.writeFieldName("heldBy"); heldBy.write(g); }
       if (stalled != null) { g.writeFieldName("stalled"); Json.writeDuration(g, stalled); }
+      if (pausedLanes != 0) { g.writeFieldName("pausedLanes"); Json.writeLong(g, pausedLanes); }
     }
     public static QueueStats read(JsonParser p) throws IOException {
       var m = new QueueStats();
@@ -5080,6 +5089,7 @@ public final class Wire {
           case "pause" -> m.pause = QueuePause.read(p);
           case "heldBy" -> m.heldBy = HeldBy.read(p);
           case "stalled" -> m.stalled = Json.readDuration(p);
+          case "pausedLanes" -> m.pausedLanes = Json.readLong(p);
           default -> p.skipChildren();
         }
       }
@@ -5561,10 +5571,13 @@ public final class Wire {
     ResumeQueueResponse response(JsonParser p) throws IOException { return ResumeQueueResponse.read(p); }
     public String queue = "";
     public ResumeQueueRequest queue(String v) { queue = v; return this; }
+    public QueuePause only = null;
+    public ResumeQueueRequest only(QueuePause v) { only = v; return this; }
     void writeFields(JsonGenerator g) throws IOException {
       if (!namespace.isEmpty()) { g.writeFieldName("namespace"); g.writeString(namespace); }
       if (requestId != null) { g.writeFieldName("requestId"); requestId.write(g); }
       if (!queue.isEmpty()) { g.writeFieldName("queue"); g.writeString(queue); }
+      if (only != null) { g.writeFieldName("only"); only.write(g); }
     }
     public static ResumeQueueRequest read(JsonParser p) throws IOException {
       var m = new ResumeQueueRequest();
@@ -5573,6 +5586,7 @@ public final class Wire {
           case "namespace" -> m.namespace = Json.readString(p);
           case "requestId" -> m.requestId = RequestId.read(p);
           case "queue" -> m.queue = Json.readString(p);
+          case "only" -> m.only = QueuePause.read(p);
           default -> p.skipChildren();
         }
       }
