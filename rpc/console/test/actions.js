@@ -27,17 +27,18 @@ export function testActions(enter, user) {
     await page.button("Break lock…").click();
     await page.getByLabel("Reason").fill("it hangs");
     await confirm(page, "The hold was broken.");
-    await page.sees(`broken by ${user ?? "console"}`);
-    await page.sees("released after");
+    await page.sees(`Broken by ${user ?? "console"}: it hangs`, ".records");
+    await page.sees("Released", ".records");
     await audited('break mutex "a": it hangs', user);
 
     await page.sees("The next holder waits up to");
     await assert.rejects(acquire("early"), /has not released/);
     await assert.rejects(ns.api("Mutex/ReleaseMutex", { name: "a", token: second.token }));
 
-    // The break stays on the page after more holds than the node remembers.
+    // The break stays on the page after further holds.
     for (let i = 0; i < 9; i++) await ns.api("Mutex/ReleaseMutex", { name: "a", token: (await acquire("routine")).token });
-    await page.getByText(`broken by ${user ?? "console"}`, { exact: true }).waitFor({ state: "detached" });
+    await until(async () => (await page.locator(".records").getByText("routine").count()) === 9);
+    await page.sees("it hangs", ".records");
     await page.sees("it hangs", "dl");
 
     for (const [identity, act] of [["third", () => confirm(page, "The hold was broken.")], ["fourth", async () => shell(await copyCommand(page))]]) {

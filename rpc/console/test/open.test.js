@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { testActions } from "./actions.js";
+import "./history.js";
 import { demoScreens } from "./screens.js";
 import { call, check, checkFit, confirm, copyCommand, dismiss, newNamespace, open, shell, site, until } from "./site.js";
 

@@ -1,8 +1,11 @@
 // Users' text is made visible for the page, and quoted for commands.
 import { hex, toBytes } from "./bytes";
 
-/** Control and format characters, line separators, and bytes that are not UTF-8. */
-export const invisible = /([\p{Cc}\p{Cf}\p{Cs}\p{Zl}\p{Zp}])/gu;
+/** A joiner is a part of the spelling between two emoji, and after a letter of a script that joins its letters. */
+const spelling = /(?<=[\p{Extended_Pictographic}\p{Emoji_Modifier}]\ufe0f?)\u200d\p{Extended_Pictographic}|(?<=[\p{scx=Arab}\p{scx=Deva}\p{scx=Beng}\p{scx=Mlym}\p{scx=Sinh}])[\u200c\u200d]\p{L}/u;
+
+/** Other control and format characters, line separators, and bytes that are not UTF-8. */
+export const invisible = new RegExp(`(?!${spelling.source})([\\p{Cc}\\p{Cf}\\p{Cs}\\p{Zl}\\p{Zp}])`, "gu");
 
 const named: Record<string, string> = { "\n": "\\n", "\r": "\\r", "\t": "\\t" };
 

@@ -17,7 +17,7 @@ type Cell<Case> = [title: string, classes: string, cell: (details: DetailsOf<Cas
 function columnsOf<Case extends Details["case"]>(kind: Case, title: string, cells: Cell<Case>[]): Column<Resource>[] {
   const name = ({ ref, details }: Resource): string => (details.case === "session" ? identity(details.value.card, details.value.leaseId) : (ref?.name ?? ""));
   return [
-    { title, class: "text main", cell: (r) => <Link to={hrefOf(r.ref)} name={name(r)} /> },
+    { title, class: "text main", cell: (r) => <><Link to={hrefOf(r.ref, r.past ? { span: "7d" } : {})} name={name(r)} />{r.past && <small> only in the history</small>}</> },
     ...cells.map(([title, classes, cell]) => ({ title, class: classes, cell: (r: Resource) => r.details.case === kind && cell(r.details.value as DetailsOf<Case>, r) })),
   ];
 }

@@ -6,11 +6,14 @@ import { usePoll } from "../core/poll";
 import { commandLine } from "../core/quote";
 import { href, route } from "../core/route";
 import type { Candidate, Election, Leader } from "@conclavehq/client/gen/election_pb";
+import { ResourceKind } from "@conclavehq/client/gen/inspect_pb";
 import { type Action, ActionButton, actor } from "../ui/action";
 import { Badge, Card, Command, Empty, Facts, limitFact, MissingPage, More, ownerFacts, Tag, Title } from "../ui/parts";
 import { type Column, Table } from "../ui/table";
 import { age, identity, optional, SessionLink, Text, textOf, ValueBlock, When } from "../ui/text";
+import { LastChange } from "./explained";
 import { Now } from "./force";
+import { Timeline } from "./timeline";
 
 /** Ends a term. Without a chosen candidate, the first one leads. */
 function handOver({ term, card, leaseId }: Leader, hasCandidates: boolean, chosen?: Candidate): Action {
@@ -87,7 +90,7 @@ export function ElectionScreen(): JSX.Element {
             <p class="soft">{outlook(election)}</p>
           </div>
         </header>
-        {election.lastHandOverReason && <Facts of={[["Last handover", <Text of={`by ${election.lastHandOverTimedOut ? "its time limit" : election.lastHandOverUser || election.lastHandOverActor || "an administrator"}: ${election.lastHandOverReason}`} />]]} />}
+        <LastChange kind={ResourceKind.ELECTION} />
         <footer>
           <Command line={commandLine(namespace, "why", [name])} />
         </footer>
@@ -112,6 +115,7 @@ export function ElectionScreen(): JSX.Element {
           </Card>
         )}
       </div>
+      <Timeline kind={ResourceKind.ELECTION} />
     </>
   );
 }

@@ -3,9 +3,10 @@ import { inspect } from "../core/api";
 import { usePoll } from "../core/poll";
 import { commandLine } from "../core/quote";
 import { route } from "../core/route";
-import type { ResourceKind } from "@conclavehq/client/gen/inspect_pb";
-import { Card, Command, Empty, Missing, Title } from "../ui/parts";
+import { ResourceKind } from "@conclavehq/client/gen/inspect_pb";
+import { Card, Command, Empty, Facts, Missing, Title } from "../ui/parts";
 import { Said } from "../ui/text";
+import { Timeline } from "./timeline";
 
 /** The server's explanation of the page's resource. */
 export function Explanation({ kind, title }: { kind: ResourceKind; title: string }): JSX.Element {
@@ -33,12 +34,20 @@ export function Explanation({ kind, title }: { kind: ResourceKind; title: string
   );
 }
 
+/** The last end in the history of the page's resource, however long ago that was. */
+export function LastChange({ kind }: { kind: ResourceKind }): JSX.Element | null {
+  const { namespace, name } = route.value;
+  const last = usePoll([namespace, name, kind], (options) => inspect.explain({ namespace, kind, name }, options), { everyMs: 2000 }).data?.lastChange;
+  return last ? <Facts of={[["Last change", <Said sentence={last} />]]} /> : null;
+}
+
 /** The page of a counter, rate limit, barrier or partition group. */
 export function ExplainedScreen({ kind }: { kind: ResourceKind }): JSX.Element {
   return (
     <>
       <Title name={route.value.name} />
       <Explanation kind={kind} title="State" />
+      {kind === ResourceKind.PARTITION && <Timeline kind={kind} />}
     </>
   );
 }

@@ -1,4 +1,5 @@
 // The lanes of a queue, and their actions.
+import { signal } from "@preact/signals";
 import type { JSX } from "preact";
 import { lanes, queueFlow } from "../core/api";
 import { number, plural } from "../core/format";
@@ -25,6 +26,34 @@ function togglePause({ lane, paused }: Lane): Action {
     run: async (steps) => {
       await steps.run<unknown>((requestId) => (paused ? lanes.resumeLane : lanes.pauseLane)({ namespace, requestId, queue, lane }));
       return paused ? "The lane is resumed." : "The lane is paused.";
+    },
+  };
+}
+
+/** Pauses a lane that is not listed, such as one that has only delayed jobs. */
+function pauseByName(): Action {
+  const { namespace, name: queue } = route.value;
+  const lane = signal("");
+  return {
+    title: "Pause a lane",
+    body: "Workers get no jobs of this lane until it is resumed. A lane that has only delayed jobs is not listed before that.",
+    problem: () => (lane.value ? undefined : "Enter a lane."),
+    fields: (
+      <label class="field">
+        Lane
+        <input
+          required
+          onInput={(event) => {
+            lane.value = event.currentTarget.value;
+          }}
+        />
+      </label>
+    ),
+    confirm: "Pause lane",
+    command: () => commandLine(namespace, "queue pause", [queue], { lane: lane.value || "LANE" }),
+    run: async (steps) => {
+      await steps.run((requestId) => lanes.pauseLane({ namespace, requestId, queue, lane: lane.value }));
+      return "The lane is paused.";
     },
   };
 }
@@ -84,8 +113,13 @@ export function Lanes({ lastJobId }: { lastJobId: bigint }): JSX.Element {
     </a>
   );
   const empty = <Empty icon="queue" title="No lane has a ready or claimed job" />;
+  const byName = (
+    <ActionButton needs={["admin", "queue", queue]} class="quiet end" action={pauseByName}>
+      Pause by name…
+    </ActionButton>
+  );
   return (
-    <Card title="Lanes" footer={next}>
+    <Card title="Lanes" aside={byName} footer={next}>
       {data ? <Table columns={laneColumns(lastJobId)} rows={data.lanes} id={({ lane }) => lane} empty={empty} /> : <Missing of={polled} />}
     </Card>
   );

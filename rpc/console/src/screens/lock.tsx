@@ -1,12 +1,12 @@
 import { signal } from "@preact/signals";
 import type { ComponentChildren, JSX } from "preact";
 import { inspect, mutexes } from "../core/api";
-import { clock, now } from "../core/clock";
+import { now } from "../core/clock";
 import { duration, millis, number, plural } from "../core/format";
 import { usePoll } from "../core/poll";
 import { commandLine } from "../core/quote";
 import { href, route } from "../core/route";
-import { type EndedHold, type LockNode, ResourceKind, type WaitGraph } from "@conclavehq/client/gen/inspect_pb";
+import { type LockNode, ResourceKind, type WaitGraph } from "@conclavehq/client/gen/inspect_pb";
 import type { Mutex, MutexBreak, MutexHold, MutexWaiter } from "@conclavehq/client/gen/mutex_pb";
 import { type Action, ActionButton, actor } from "../ui/action";
 import { Icon } from "../ui/icon";
@@ -15,6 +15,7 @@ import { type Column, Table } from "../ui/table";
 import { age, dash, identity, optional, SessionLink, Text, When } from "../ui/text";
 import { Now } from "./force";
 import { Graph, nameOf, pathOf } from "./graph";
+import { Timeline } from "./timeline";
 
 function breakHold(mutex: Mutex, hold: MutexHold): Action {
   const atOnce = signal(false);
@@ -118,28 +119,7 @@ function Sharers({ mutex }: { mutex: Mutex }): JSX.Element {
   );
 }
 
-function PastHold({ hold }: { hold: EndedHold }): JSX.Element {
-  const broken = hold.cause === "broken";
-  const took = duration(millis(hold.ended) - millis(hold.card?.since));
-  return (
-    <li>
-      <i class={`dot ${broken ? "red" : hold.cause.includes("expired") ? "amber" : "faint"}`} />
-      <p class="row">
-        <span class="cut">
-          <Text of={identity(hold.card, hold.leaseId)} /> <span class="faint">{broken ? <Text of={`broken by ${hold.user || hold.actor || "an administrator"}`} /> : `${hold.cause || "released"} after ${took}`}</span>
-        </span>
-        <small class="end">{clock(millis(hold.ended))}</small>
-      </p>
-      {hold.reason && (
-        <small>
-          “<Text of={hold.reason} />”
-        </small>
-      )}
-    </li>
-  );
-}
-
-/** The last break is stored, and so outlasts the list of previous holders. */
+/** The last break is in the replicated state, so it is known without a journal too. */
 function LastBreak({ of }: { of: MutexBreak }): JSX.Element {
   return (
     <Facts
@@ -150,24 +130,6 @@ function LastBreak({ of }: { of: MutexBreak }): JSX.Element {
         ["Reason", <Text of={of.reason} multiline />],
       ]}
     />
-  );
-}
-
-function PastHolds(): JSX.Element {
-  const { namespace, name } = route.value;
-  const { data } = usePoll([namespace, name], (options) => inspect.listHolds({ namespace, name }, options), { everyMs: 2000 });
-  return (
-    <div class="part">
-      <h3>Previous holders</h3>
-      {data && data.holds.length > 0 && (
-        <ol class="events">
-          {data.holds.map((hold) => (
-            <PastHold hold={hold} />
-          ))}
-        </ol>
-      )}
-      {data && <small>{data.holds.length ? "Recorded" : "None recorded"} by this node since {clock(millis(data.recordedSince), false)}.</small>}
-    </div>
   );
 }
 
@@ -221,28 +183,30 @@ export function LockScreen(): JSX.Element {
           </small>
         </footer>
       </section>
-      <div class="split">
+      <div class={hold || mutex.lastBreak ? "split" : "stack"}>
         <div class="stack">
           {mutex.used > 0n && <Sharers mutex={mutex} />}
           <Waiters graph={graph} mutex={mutex} />
         </div>
-        <Card title={hold ? "Holder" : "History"} aside={hold && <More to={href("sessions", String(hold.leaseId))}>Open session</More>}>
-          {hold && (
-            <Facts
-              of={[
-                ["Session", <SessionLink card={hold.card} leaseId={hold.leaseId} />],
-                ...ownerFacts(hold.card),
-                ["Since", <When at={hold.card?.since} />],
-                ["Token", <code>{String(hold.token)}</code>],
-                ["Lease", `${duration(left)} left unless renewed`],
-                limitFact(hold.timeLimit),
-              ]}
-            />
-          )}
-          {mutex.lastBreak && <LastBreak of={mutex.lastBreak} />}
-          <PastHolds />
-        </Card>
+        {(hold || mutex.lastBreak) && (
+          <Card title={hold ? "Holder" : "Last break"} aside={hold && <More to={href("sessions", String(hold.leaseId))}>Open session</More>}>
+            {hold && (
+              <Facts
+                of={[
+                  ["Session", <SessionLink card={hold.card} leaseId={hold.leaseId} />],
+                  ...ownerFacts(hold.card),
+                  ["Since", <When at={hold.card?.since} />],
+                  ["Token", <code>{String(hold.token)}</code>],
+                  ["Lease", `${duration(left)} left unless renewed`],
+                  limitFact(hold.timeLimit),
+                ]}
+              />
+            )}
+            {mutex.lastBreak && <LastBreak of={mutex.lastBreak} />}
+          </Card>
+        )}
       </div>
+      <Timeline kind={ResourceKind.MUTEX} />
     </>
   );
 }

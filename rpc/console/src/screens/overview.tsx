@@ -50,26 +50,33 @@ function scopeOf(survey: Survey): string {
   return coversAll() ? `the ${plural(survey.examined, "examined namespace")}` : route.value.namespace;
 }
 
+/** Returns the problems and warnings of the cluster that are not findings of a namespace too. */
+function clusterFindings(): ReturnType<typeof problemsOf> {
+  return problemsOf(cluster.value).filter(({ text }) => !cluster.value?.quotaWarnings.includes(text));
+}
+
 function health(survey: Survey | undefined): string {
   const view = cluster.value;
   if (clusterError.value) return "The state of the cluster is unknown.";
   if (!view) return "Loading…";
   const down = view.members.filter(({ member }) => member?.status === "unreachable").length;
+  const warnings = clusterFindings().filter(({ critical }) => !critical).length;
   const state = !view.hasQuorum
     ? "The cluster has no quorum."
     : down
       ? `${plural(down, "member is", "members are")} unreachable.`
       : view.problems.length
         ? `The cluster has ${plural(view.problems.length, "problem")}.`
-        : view.warnings.length
-          ? `The cluster has ${plural(view.warnings.length, "warning")}.`
+        : warnings
+          ? `The cluster has ${plural(warnings, "warning")}.`
           : view.members.some(({ member, condition }) => condition || member?.status !== "started")
             ? "Not all members are well."
             : "All members are up.";
   if (stale.value) return `${view.hasQuorum ? "" : `${state} `}It is unknown what needs attention now.`;
   if (!survey || !(survey.examined || survey.unexamined.size)) return state;
-  const { total, unexamined } = survey;
-  const found = `${total ? plural(total, "thing") : "Nothing"}${unexamined.size && coversAll() ? "" : ` in ${scopeOf(survey)}`} ${total > 1 ? "need" : "needs"} attention.`;
+  const { unexamined } = survey;
+  const total = survey.total + clusterFindings().length;
+  const found = `${total ? plural(total, "thing") : "Nothing"}${(unexamined.size && coversAll()) || total > survey.total ? "" : ` in ${scopeOf(survey)}`} ${total > 1 ? "need" : "needs"} attention.`;
   if (!unexamined.size) return `${state} ${found}`;
   return `${state} ${total ? `${found} ` : ""}Some data was not examined.`;
 }
@@ -148,7 +155,7 @@ function linksToRest({ findings, total, further }: Survey, shown: number): JSX.E
 
 function Findings({ of }: { of: Polled<Survey> }): JSX.Element {
   const { data } = of;
-  const problems = problemsOf(cluster.value);
+  const problems = clusterFindings();
   const shown = data?.findings.slice(0, route.value.params.findings === "all" ? undefined : pageSize) ?? [];
   const steady = useSteady(shown, ({ namespace, finding }) => `${namespace} ${finding.kind} ${finding.resource?.name}`);
   const count = (data?.total ?? 0) + problems.length;

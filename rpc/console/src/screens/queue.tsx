@@ -57,7 +57,7 @@ export function QueueScreen(): JSX.Element {
   const tag = count !== undefined && <Tag tone={count ? "green" : stats.ready ? "amber" : "soft"}>{count ? plural(count, "worker") : "No workers"}</Tag>;
   return (
     <>
-      <Title name={queue} tags={<>{stats.pause && <Tag tone="amber">Paused</Tag>}{tag}</>}>
+      <Title name={queue} tags={<>{stats.pause && <Tag tone="amber">Paused</Tag>}{stats.pausedLanes > 0n && <Tag tone="amber">{plural(stats.pausedLanes, "paused lane")}</Tag>}{tag}</>}>
         <QueueActions stats={stats} />
       </Title>
       <div class="card stats low">

@@ -2,38 +2,44 @@
 import { signal } from "@preact/signals";
 import type { JSX } from "preact";
 import { queueFlow, queues } from "../core/api";
-import { duration, millis, number } from "../core/format";
+import { clock } from "../core/clock";
+import { duration, millis, number, plural } from "../core/format";
 import { commandLine } from "../core/quote";
-import { route } from "../core/route";
-import { HeldBy, type QueueStats } from "@conclavehq/client/gen/queue_pb";
+import { hrefWith, route } from "../core/route";
+import { HeldBy, type QueuePause, type QueueStats } from "@conclavehq/client/gen/queue_pb";
 import { type Action, ActionButton } from "../ui/action";
 import { Icon } from "../ui/icon";
 import { Card, Facts } from "../ui/parts";
-import { Text, When } from "../ui/text";
+import { Link, Text, When } from "../ui/text";
 import { editPolicy } from "./queuepolicy";
 
 function pause(namespace: string, queue: string): Action {
   return {
     title: <>Pause <Text of={queue} chip /></>,
-    body: "Workers get no more jobs until the queue is resumed. Running jobs continue, and jobs can still be enqueued.",
+    body: "Workers get no more jobs until the queue is resumed. Running jobs continue, and jobs can still be enqueued. If somebody has paused it meanwhile, nothing changes.",
     confirm: "Pause queue",
     reason: "optional",
     command: (reason) => commandLine(namespace, "queue pause", [queue], { reason }),
     run: async (steps, reason) => {
-      await steps.run((requestId) => queueFlow.pauseQueue({ namespace, requestId, queue, reason }));
+      await steps.run((requestId) => queueFlow.pauseQueue({ namespace, requestId, queue, reason, unlessPaused: true }));
       return "The queue is paused.";
     },
   };
 }
 
-function resume(namespace: string, queue: string): Action {
+function resume(namespace: string, queue: string, only: QueuePause): Action {
   return {
     title: <>Resume <Text of={queue} chip /></>,
-    body: "Workers get the ready jobs again.",
+    body: (
+      <p>
+        This ends the pause since {clock(millis(only.since))}
+        {only.reason && <>, with the reason <Text of={only.reason} chip /></>}. Workers get the ready jobs again. If another pause has replaced it, nothing changes.
+      </p>
+    ),
     confirm: "Resume queue",
     command: () => commandLine(namespace, "queue resume", [queue]),
     run: async (steps) => {
-      const { wasPaused } = await steps.run((requestId) => queueFlow.resumeQueue({ namespace, requestId, queue }));
+      const { wasPaused } = await steps.run((requestId) => queueFlow.resumeQueue({ namespace, requestId, queue, only }));
       return wasPaused ? "The queue is resumed." : "The queue was no longer paused.";
     },
   };
@@ -77,7 +83,7 @@ export function QueueActions({ stats }: { stats: QueueStats }): JSX.Element {
       <ActionButton needs={["admin", "queue", name]} action={() => editPolicy(namespace, name, stats.policy)}>
         Edit limits…
       </ActionButton>
-      <ActionButton needs={["admin", "queue", name]} action={() => (stats.pause ? resume : pause)(namespace, name)}>
+      <ActionButton needs={["admin", "queue", name]} action={() => (stats.pause ? resume(namespace, name, stats.pause) : pause(namespace, name))}>
         <Icon name={stats.pause ? "play" : "pause"} />
         {stats.pause ? "Resume…" : "Pause…"}
       </ActionButton>
@@ -85,8 +91,8 @@ export function QueueActions({ stats }: { stats: QueueStats }): JSX.Element {
   );
 }
 
-export function Flow({ stats: { policy, pause, heldBy } }: { stats: QueueStats }): JSX.Element | null {
-  if (!policy && !pause) return null;
+export function Flow({ stats: { policy, pause, heldBy, pausedLanes } }: { stats: QueueStats }): JSX.Element | null {
+  if (!policy && !pause && !pausedLanes) return null;
   const limit = (by: HeldBy, text: string): string => (heldBy === by ? `${text}, which holds jobs back now` : text);
   const rate = policy?.rate;
   return (
@@ -96,6 +102,7 @@ export function Flow({ stats: { policy, pause, heldBy } }: { stats: QueueStats }
           ["Paused", pause && <When at={pause.since} />],
           ["Reason", pause?.reason && <Text of={pause.reason} multiline />],
           ["Resumes", pause?.resumesIn && `within ${duration(millis(pause.resumesIn))}`],
+          ["Lanes", pausedLanes ? <Link to={hrefWith({ tab: "lanes" })} name={limit(HeldBy.LANE_PAUSE, plural(pausedLanes, "paused lane"))} /> : undefined],
           ["Running", policy?.maxRunning ? limit(HeldBy.MAX_RUNNING, `at most ${number(policy.maxRunning)}`) : undefined],
           ["Per lane", policy?.maxRunningPerLane ? limit(HeldBy.MAX_RUNNING_PER_LANE, `at most ${number(policy.maxRunningPerLane)}`) : undefined],
           ["Rate", rate && limit(HeldBy.RATE, `${number(rate.tokens)} in ${duration(millis(rate.period))}`)],

@@ -32,11 +32,11 @@ function pauseOrResume({ name, version, paused: resume }: Schedule): Action {
   };
 }
 
-function runNow({ name, version, job }: Schedule): Action {
+function runNow({ name, version, job, noOverlap }: Schedule): Action {
   const { namespace } = route.value;
   return {
     title: <>Run <Text of={name} chip /> now</>,
-    body: <p>One job is added to <Text of={job?.queue ?? ""} chip />. The next regular run stays as it is. {unlessReplaced}</p>,
+    body: <p>One job is added to <Text of={job?.queue ?? ""} chip />{noOverlap && ", unless an earlier job of this schedule is unfinished, because it allows no overlap"}. The next regular run stays as it is. {unlessReplaced}</p>,
     confirm: "Run schedule",
     command: () => commandLine(namespace, "schedule run", [name]),
     run: async (steps) => `Job ${(await steps.run((requestId) => schedules.runSchedule({ namespace, requestId, name, version }))).jobId} was added.`,

@@ -4,11 +4,13 @@ import { capitalize, number } from "../core/format";
 import { usePoll } from "../core/poll";
 import { commandLine } from "../core/quote";
 import { hrefWith, route } from "../core/route";
+import { ResourceKind } from "@conclavehq/client/gen/inspect_pb";
 import { type Instance, InstanceStatus } from "@conclavehq/client/gen/registry_pb";
 import { type Action, ActionButton } from "../ui/action";
 import { Card, Empty, Facts, MissingPage, ownerFacts, pairs, Tag, Title, type Tone } from "../ui/parts";
 import { type Column, Table } from "../ui/table";
 import { Link, optional, SessionLink, Text, When } from "../ui/text";
+import { Timeline } from "./timeline";
 
 const tones: Partial<Record<InstanceStatus, Tone>> = { [InstanceStatus.WARNING]: "amber", [InstanceStatus.DRAINING]: "amber", [InstanceStatus.DOWN]: "red" };
 
@@ -101,6 +103,7 @@ export function ServiceScreen(): JSX.Element {
           </Card>
         )}
       </div>
+      <Timeline kind={ResourceKind.SERVICE} />
     </>
   );
 }

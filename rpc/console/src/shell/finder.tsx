@@ -4,7 +4,7 @@ import { useEffect, useRef, useState } from "preact/hooks";
 import { describe, inspect } from "../core/api";
 import { usePoll } from "../core/poll";
 import { href, hrefOf, route } from "../core/route";
-import { may } from "../core/state";
+import { may, spaces } from "../core/state";
 import { Dialog } from "../ui/dialog";
 import { Icon, type IconName } from "../ui/icon";
 import { identity, Text } from "../ui/text";
@@ -17,26 +17,40 @@ interface Hit {
   where: string;
 }
 
-async function search(namespace: string, contains: string, options: CallOptions): Promise<Hit[]> {
-  const { resources } = await inspect.searchResources({ namespace, contains, limit: 12 }, options);
-  return resources.map(({ ref, details }) => ({
-    to: hrefOf(ref),
-    icon: sectionFor(ref?.kind)?.icon ?? "search",
-    name: details.case === "session" ? identity(details.value.card, details.value.leaseId) : (ref?.name ?? ""),
-    where: sectionFor(ref?.kind)?.title ?? "",
-  }));
+const maxHits = 12;
+/** A browser has six connections, and the page's polls need some. */
+const concurrency = 3;
+
+/** Searches namespaces in their order until there are enough hits. */
+async function search(namespaces: string[], contains: string, options: CallOptions): Promise<Hit[]> {
+  const hitsOf = async (namespace: string): Promise<Hit[]> => {
+    const { resources } = await inspect.searchResources({ namespace, contains, limit: maxHits }, options);
+    return resources.map(({ ref, details, past }) => ({
+      to: hrefOf(ref, past ? { span: "7d" } : {}, namespace),
+      icon: sectionFor(ref?.kind)?.icon ?? "search",
+      name: details.case === "session" ? identity(details.value.card, details.value.leaseId) : (ref?.name ?? ""),
+      where: [namespaces.length > 1 && namespace, sectionFor(ref?.kind)?.title, past && "history"].filter(Boolean).join(" · "),
+    }));
+  };
+  const hits: Hit[] = [];
+  for (let i = 0; i < namespaces.length && hits.length < maxHits; i += concurrency) {
+    hits.push(...(await Promise.all(namespaces.slice(i, i + concurrency).map(hitsOf))).flat());
+  }
+  return hits.slice(0, maxHits);
 }
 
-/** Searches the sections and all resources of the namespace. */
+/** Searches the sections and the resources of all namespaces that the page shows. */
 export function Finder({ onClose }: { onClose: () => void }): JSX.Element {
-  const { namespace } = route.value;
+  const { namespace, params } = route.value;
+  const others = params.scope === "all" ? (spaces.value.data?.namespaces ?? []).filter(({ name, state }) => state === "active" && name !== namespace) : [];
+  const namespaces = [namespace, ...others.map(({ name }) => name)];
   const [typed, setTyped] = useState("");
   const [text, setText] = useState("");
   useEffect(() => {
     const timer = setTimeout(() => setText(typed), 150);
     return () => clearTimeout(timer);
   }, [typed]);
-  const found = usePoll([namespace, text], text ? (options) => search(namespace, text, options) : undefined, { everyMs: 0 });
+  const found = usePoll([namespaces, text], text ? (options) => search(namespaces, text, options) : undefined, { everyMs: 0 });
   const current = typed === text && (!text || found.data !== undefined || found.error !== undefined);
   const hits: Hit[] = sections.filter((s) => s.title.toLowerCase().startsWith(typed.toLowerCase())).map((s) => ({ to: hrefOfSection(s), icon: s.icon, name: s.title, where: "Section" }));
   if (current) hits.push(...(found.data ?? []));
