@@ -109,7 +109,7 @@ func (t *trimmer) claim(claim *logv1.ClaimJobs) {
 		t.cut(&card.Identity, shortText)
 		t.cut(&card.Host, shortText)
 		process := card.Labels[jobmeta.ProcessLabel]
-		card.Purpose, card.Labels, t.changed = "", nil, true
+		card.Purpose, card.User, card.Labels, t.changed = "", "", nil, true
 		if t.cut(&process, shortText/3); process != "" {
 			card.Labels = map[string]string{jobmeta.ProcessLabel: process}
 		}
