@@ -3,6 +3,7 @@ package cluster_test
 import (
 	"os"
 	"path/filepath"
+	"slices"
 	"testing"
 
 	"github.com/conclavehq/conclave/cluster/api"
@@ -28,7 +29,9 @@ func TestAnyNodeHasTheHistory(t *testing.T) {
 	}
 	requireBreak := func(result *queryv1.GetHistoryResult) {
 		t.Helper()
-		if r := result.GetRecords(); len(r) != 1 || r[0].Token != token || r[0].Reason != "it hangs" || len(result.Gaps) > 0 {
+		if r := result.GetRecords(); len(r) != 1 || r[0].Token != token || r[0].Reason != "it hangs" || slices.ContainsFunc(result.Gaps, func(gap *logv1.Period) bool {
+			return gap.ToMs >= r[0].AtMs
+		}) {
 			t.Fatalf("the history is %v", result)
 		}
 	}

@@ -76,6 +76,7 @@ func (c *Cluster) assemble(tolerate bool) {
 		Detour: os.Getenv(detourVariable) != "", EtcdNamespace: cfg.EtcdNamespace, Stopping: stopping, Log: cfg.Log,
 	})
 	c.reader = reader.New(stopping, c.life.running, c.replicas, c.catalog, c.locator, cfg.Log)
+	c.reader.JournalRetention = cfg.JournalRetention
 	c.disk = diskspace.New(cfg.diskspace(stopping), c.replicas, c.catalog, c.peers)
 	c.quota = quota.New(c.replicas, c.catalog)
 	c.leadership = leadership.New(c.replicas, c.catalog, c.peers, c.locator)

@@ -6,6 +6,7 @@ import (
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
 	"github.com/conclavehq/conclave/recipes"
 	"github.com/conclavehq/conclave/recipes/core"
+	"github.com/conclavehq/conclave/statemachine/journal"
 )
 
 // Operations returns the counts of the operations since the machine was created.
@@ -48,6 +49,13 @@ func (m *Machine) countTxn(txn *logv1.TxnResult) {
 }
 
 func (m *Machine) countLosses(events []*queryv1.Event) {
+	var reasons map[int64]string
+	revoked := func(cause string, leaseID int64) bool {
+		if cause == core.CauseClosed && reasons == nil {
+			reasons = journal.LeaseReasons(events)
+		}
+		return cause == core.CauseClosed && reasons[leaseID] != ""
+	}
 	for _, event := range events {
 		var losses stats.Losses
 		switch body := event.GetBody().(type) {
@@ -65,7 +73,7 @@ func (m *Machine) countLosses(events []*queryv1.Event) {
 				losses.Expired[body.Lost.GetKind()] = 1
 			case limited:
 				losses.Limited[body.Lost.GetKind()] = 1
-			case broken:
+			case broken, revoked(body.Lost.GetCause(), body.Lost.GetLeaseId()):
 				losses.Broken[body.Lost.GetKind()] = 1
 			}
 		case *queryv1.Event_History:
@@ -74,7 +82,7 @@ func (m *Machine) countLosses(events []*queryv1.Event) {
 				continue
 			case r.GetCause() == core.CauseExpired:
 				losses.ExpiredInstances = 1
-			case r.GetLost():
+			case r.GetLost(), revoked(r.GetCause(), r.GetLeaseId()):
 				losses.RemovedInstances = 1
 			default:
 				continue

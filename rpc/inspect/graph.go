@@ -9,7 +9,7 @@ import (
 )
 
 // A hold with waiters is stuck once it has lasted stuckFactor times as long as the mean of those that were released
-// within recentHolds, twice as long as the longest of them, and minStuck. Without any, it must have been waited
+// among the last eight within recentHolds, twice as long as the longest of them, and minStuck. Without any, it must have been waited
 // for during firstStuck.
 const (
 	stuckFactor = 10
@@ -54,9 +54,9 @@ func (r *Reader) Graph(name string, now time.Time) *Graph {
 	answer := r.Ask(&queryv1.Query{Body: &queryv1.Query_GetWaitGraph{GetWaitGraph: &queryv1.GetWaitGraph{Name: name}}})
 	g := newGraph(answer.GetGetWaitGraph())
 	g.Revision = answer.GetRevision()
-	recent := &queryv1.GetHistory{Form: queryv1.GetHistory_FORM_TOTALS, Things: []logv1.Thing{logv1.Thing_THING_MUTEX}, SinceMs: now.Add(-recentHolds).UnixMilli()}
+	recent := &queryv1.GetHistory{Form: queryv1.GetHistory_FORM_TOTALS, Things: []logv1.Thing{logv1.Thing_THING_MUTEX}, SinceMs: now.Add(-recentHolds).UnixMilli(), Complete: true}
 	for _, l := range g.Locks {
-		if l.GetWaiting() > 0 {
+		if l.GetWaiting() > 0 && (name != "" || since(l.GetHold().GetCard().GetSinceMs(), now) > minStuck) { // an overview needs only the stuck ones
 			recent.Names, recent.Limit = append(recent.Names, l.GetName()), recent.Limit+1
 		}
 	}

@@ -144,6 +144,9 @@ func (j *Journal) add(s *shard, r *record) {
 		return
 	}
 	j.markDirty()
+	if r.AtMs > j.sorter.endMs {
+		j.sorter.beginMinute(r.AtMs, j.pending[summaries].add)
+	}
 	at := logv1.Period{FromMs: r.AtMs, ToMs: r.AtMs}
 	switch class, keep := j.sorter.sort(r, len(j.pending[excess].data) < maxPending); {
 	case !keep:
@@ -197,7 +200,7 @@ func (j *Journal) Run(ctx context.Context) {
 func (j *Journal) idleTime() time.Duration {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	if len(j.sorter.used) > 0 { // the minute must end
+	if len(j.sorter.tallies) > 0 {
 		return min(max(time.UnixMilli(j.sorter.endMs).Sub(j.opts.Now()), 0), time.Minute) + writePause
 	}
 	return expiryPause
@@ -210,7 +213,7 @@ func (j *Journal) Close() {
 	}
 }
 
-// flush writes the pending records, and removes the expired ones. If it is the last, the current minute ends.
+// flush writes the pending records, and removes the expired ones. The last one also writes the summaries of the current minute.
 func (j *Journal) flush(last bool) {
 	next, unwritten := j.beginFlush(last)
 	if next == nil {
@@ -242,7 +245,9 @@ func (j *Journal) beginFlush(last bool) (next *storagev1.JournalManifest, unwrit
 	now := j.opts.Now().UnixMilli()
 	oldest := now - j.opts.Retention.Milliseconds()
 	if last || now > j.sorter.endMs {
-		j.sorter.endMinute(now, j.pending[summaries].add)
+		j.sorter.summarize(j.pending[summaries].add)
+	} else if j.sorter.endMs > now+2*minuteMs { // the clock has gone back
+		j.sorter.beginMinute(now, j.pending[summaries].add)
 	}
 	summarized := j.pending[summaries].period
 	if !j.dirty && !last && summarized == nil && !hasExpired(j.stored, oldest) {

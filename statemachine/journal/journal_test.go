@@ -234,7 +234,7 @@ func (r *rig) flood(minutes int) {
 	for range minutes {
 		for i := range 15_000 {
 			r.end("busy", "", 2)
-			r.end(fmt.Sprintf("invoice/%x", len(r.log)), "", 0)
+			r.end(fmt.Sprintf("invoice-%c/%d", 'a'+i%18, len(r.log)), "", 0)
 			if i%1000 == 999 {
 				r.pass(4 * time.Second)
 			}
@@ -255,7 +255,7 @@ func (r *rig) size() (bytes int64) {
 }
 
 func TestAFloodEvictsOnlyItself(t *testing.T) {
-	const minutes = 16
+	const minutes = 18
 	r := newRig(t)
 	r.end("busy", "broken", 0)
 	r.flood(minutes)
@@ -292,6 +292,53 @@ func TestACrashReportsTheMinuteWithoutSummaries(t *testing.T) {
 	r.restart(101)
 	if result := r.ask(&queryv1.GetHistory{}); len(result.Records) == 101 || !contains(result.Summarized, r.log[100].WallMS) {
 		t.Errorf("there are %d records, and the summarized periods are %v", len(result.Records), result.Summarized)
+	}
+}
+
+// Promise R15.
+func TestAnotherReplicaFillsAGapWithoutDuplicates(t *testing.T) {
+	whole, damaged := newRig(t), newRig(t)
+	for _, r := range []*rig{whole, damaged} {
+		for i := range 900 {
+			if r.end("busy", "", 1); i%100 == 99 {
+				r.pass(20 * time.Second)
+			}
+		}
+		r.pass(time.Minute)
+	}
+	damaged.stored.Classes[holds].EvictedMs = whole.log[450].WallMS
+	for _, form := range []queryv1.GetHistory_Form{queryv1.GetHistory_FORM_UNSPECIFIED, queryv1.GetHistory_FORM_CONTENTION} {
+		q := &queryv1.GetHistory{Form: form}
+		want, got := whole.ask(q), damaged.ask(q)
+		q.Within = Missing(q, got)
+		if Fill(q, got, whole.ask(q)); len(q.Within) == 0 || !proto.Equal(got, want) {
+			t.Errorf("%v: the filled result is %.2000v, want %.2000v", form, got, want)
+		}
+	}
+}
+
+func TestAReplayKeepsWhatTheOthersHave(t *testing.T) {
+	r := newRig(t)
+	for i := range 900 {
+		if r.end("busy", "", 0); i%100 == 99 {
+			r.pass(time.Minute)
+		}
+	}
+	want := r.ask(&queryv1.GetHistory{})
+	r.opts.Dir = t.TempDir()
+	r.restart(0)
+	if got := r.ask(&queryv1.GetHistory{}); !proto.Equal(got, want) {
+		t.Errorf("the replay has %d records, want %d", len(got.Records), len(want.Records))
+	}
+}
+
+func TestTotalsHaveTheNewestRecords(t *testing.T) {
+	r := newRig(t)
+	r.end("m", "broken", 0)
+	r.pass(time.Minute)
+	r.ends(recentRecords)
+	if got := r.ask(&queryv1.GetHistory{Form: queryv1.GetHistory_FORM_TOTALS}).Records; len(got) != 1 || got[0].Token != recentRecords+1 || got[0].Tally.Count != recentRecords || got[0].Tally.Lost != 0 {
+		t.Errorf("the totals are %v", got)
 	}
 }
 
@@ -362,7 +409,7 @@ func TestLossesAreLoggedAtABoundedRate(t *testing.T) {
 // BenchmarkQuery looks for a rare name in a journal whose classes are all full.
 func BenchmarkQuery(b *testing.B) {
 	r := newRig(b)
-	r.flood(16)
+	r.flood(18)
 	for class := range classes {
 		r.stored.Classes[class] = r.stored.Classes[excess]
 	}

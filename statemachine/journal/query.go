@@ -69,27 +69,51 @@ func (j *Journal) search(ctx context.Context, shard uint64, s *search) error {
 	stored, inMemory := j.snapshot(shard, s)
 	oldestMs := j.opts.Now().Add(-j.opts.Retention).UnixMilli()
 	s.gaps = append(s.gaps, &logv1.Period{ToMs: oldestMs})
-	s.summarized, s.excessMs = slices.Clone(stored.Unsummarized), stored.Classes[excess].EvictedMs
-	var buffer []byte
+	s.excessMs = stored.Classes[excess].EvictedMs
+	s.lacks(summaries, stored.Unsummarized...)
 	for _, class := range s.classes() {
-		missing := &s.gaps
-		if class == excess || class == summaries {
-			missing = &s.summarized
-		}
 		if evicted := stored.Classes[class].EvictedMs; evicted > 0 && class != excess { // the summaries say what that lacks
-			*missing = append(*missing, &logv1.Period{ToMs: evicted})
+			s.lacks(class, &logv1.Period{ToMs: evicted})
 		}
-		visit := func(e encoded) {
-			if e.namespace() == s.namespace && e.atMs() >= max(s.SinceMs, oldestMs) {
-				s.visit(e)
-			}
+	}
+	known := len(s.gaps)
+	err := j.scan(ctx, s, stored, inMemory, oldestMs)
+	if err == nil && s.Form == queryv1.GetHistory_FORM_CONTENTION && len(s.gaps) > known { // it has counted what is in a gap
+		s.found = results{query: s.GetHistory}
+		err = j.scan(ctx, s, stored, inMemory, oldestMs)
+	}
+	return err
+}
+
+// lacks notes periods in which a class misses records. Totals only count whole minutes outside of gaps, so that
+// another replica can add the rest: it has the same holds, but may have summarized others.
+func (s *search) lacks(c class, missing ...*logv1.Period) {
+	for _, p := range missing {
+		switch {
+		case s.Form == queryv1.GetHistory_FORM_CONTENTION:
+			s.gaps = append(s.gaps, &logv1.Period{FromMs: minuteOf(p.FromMs).FromMs, ToMs: minuteOf(p.ToMs).ToMs})
+		case c == excess || c == summaries:
+			s.summarized = append(s.summarized, p)
+		default:
+			s.gaps = append(s.gaps, p)
 		}
+	}
+}
+
+func (j *Journal) scan(ctx context.Context, s *search, stored *storagev1.JournalManifest, inMemory [classes][]batch, oldestMs int64) error {
+	var buffer []byte
+	visit := func(e encoded) {
+		if e.namespace() == s.namespace && e.atMs() >= max(s.SinceMs, oldestMs) {
+			s.visit(e)
+		}
+	}
+	for _, class := range s.classes() {
 		for _, records := range inMemory[class] {
 			records.scan(visit)
 		}
 		for _, segment := range slices.Backward(stored.Classes[class].Segments) {
 			if segment.Period.GetToMs() >= s.SinceMs && (class == summaries || s.mayAdd(segment.Period)) {
-				*missing = append(*missing, j.read(segment, &buffer).scan(visit)...)
+				s.lacks(class, j.read(segment, &buffer).scan(visit)...)
 			}
 			if ctx.Err() != nil {
 				return ctx.Err()
@@ -113,7 +137,7 @@ func (j *Journal) snapshot(shard uint64, s *search) (_ *storagev1.JournalManifes
 		}
 	}
 	inMemory[summaries] = append(inMemory[summaries], unfinished)
-	s.gaps = slices.Clone(j.shard(shard).Gaps)
+	s.lacks(losses, j.shard(shard).Gaps...)
 	return j.stored, inMemory
 }
 
@@ -137,7 +161,7 @@ func (s *search) mayAdd(p *logv1.Period) bool {
 
 func (s *search) visit(e encoded) {
 	unnamed := len(e.name()) == 0
-	if !unnamed && (!s.wantsResource(e.thing(), e.name()) || !s.found.takes(e.atMs()) || s.After != nil && e.atMs() > s.After.AtMs || s.found.hasName(e.thing(), e.name())) {
+	if !unnamed && (!s.wantsResource(e.thing(), e.name()) || !s.found.takes(e.atMs()) || s.After != nil && e.atMs() > s.After.AtMs || s.found.hasEnough(e)) {
 		return
 	}
 	r, err := e.decode()
@@ -169,6 +193,9 @@ func (s *search) needsSummary(r *logv1.HistoryRecord) bool {
 // wants applies the filters that need more than the name.
 func (s *search) wants(r *logv1.HistoryRecord) bool {
 	if s.UntilMs != 0 && beganMs(r) > s.UntilMs || len(s.Within) > 0 && !contains(s.Within, r.AtMs) || s.After != nil && newestFirst(r, s.After) <= 0 {
+		return false
+	}
+	if s.Form == queryv1.GetHistory_FORM_CONTENTION && contains(s.gaps, r.AtMs) {
 		return false
 	}
 	if r.Type == logv1.HistoryRecord_TYPE_SUMMARY {

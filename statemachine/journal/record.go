@@ -46,7 +46,7 @@ func (r *record) each(events []*queryv1.Event, visit func(*record)) {
 			r.Lost = true
 		case core.CauseClosed:
 			if reasons == nil {
-				reasons = leaseReasons(events)
+				reasons = LeaseReasons(events)
 			}
 			r.Reason = reasons[r.LeaseId]
 			r.Lost = r.Reason != "" // a client closes its own session without a reason
@@ -56,8 +56,8 @@ func (r *record) each(events []*queryv1.Event, visit func(*record)) {
 	}
 }
 
-// leaseReasons returns why the leases of some events have ended.
-func leaseReasons(events []*queryv1.Event) map[int64]string {
+// LeaseReasons returns why the leases of some events have ended, for those that had a reason.
+func LeaseReasons(events []*queryv1.Event) map[int64]string {
 	reasons := make(map[int64]string)
 	for _, event := range events {
 		if lease := event.GetLease(); lease.GetReason() != "" {

@@ -42,9 +42,10 @@ const (
 	maxTracked = 4096
 	// namedSummaries is how many names of a namespace get a summary of their own in one minute.
 	namedSummaries = 16
-	// excessPerName and excessHolds limit the ordinary holds that the class excess takes in one minute.
-	excessPerName = 60
-	excessHolds   = 12_000
+	// These limit the ordinary holds that the class excess takes in one minute: of a name, of a family, and of all.
+	excessPerName   = 60
+	excessPerFamily = 600
+	excessHolds     = 12_000
 )
 
 // resource is a name, or with an empty one all others of its namespace.
@@ -60,12 +61,14 @@ type source struct {
 	class class
 }
 
+// usage is how much of its allowance a source has used, and how many of its holds the class excess has taken in this minute.
+type usage struct{ used, kept int }
+
 // sorter chooses the class of each record, and summarizes the excess. Its zero value is ready.
 type sorter struct {
-	// endMs is the end of the current minute.
-	endMs int64
-	// used is how much of its allowance each source has used.
-	used    map[source]*int
+	// endMs is the end of the current minute. It follows the records, so that a replay sorts them as the other replicas have.
+	endMs   int64
+	used    map[source]*usage
 	tallies map[resource]*record
 	// kept counts the ordinary holds that the class excess has taken in this minute.
 	kept int
@@ -79,14 +82,17 @@ func (s *sorter) sort(r *record, fits bool) (_ class, keep bool) {
 	} else if r.Thing == logv1.Thing_THING_MUTEX && r.AtMs-r.card.SinceMs < minuteMs {
 		home = holds
 	}
-	allowed := allowances[home]
-	if s.take(source{resource{r.namespace, r.Thing, family(r.Name)}, home}, allowed.family) && s.take(source{resource{namespace: r.namespace}, home}, allowed.namespace) {
-		return home, true
+	ofFamily, within := s.take(source{resource{r.namespace, r.Thing, family(r.Name)}, home}, allowances[home].family)
+	if within {
+		if _, within = s.take(source{resource{namespace: r.namespace}, home}, allowances[home].namespace); within {
+			return home, true
+		}
 	}
 	summary := s.summaryOf(r)
 	if keep = fits; home == holds {
-		if keep = fits && s.kept < excessHolds && (summary.Name == "" || summary.Tally.Count < excessPerName); keep {
+		if keep = fits && s.kept < excessHolds && ofFamily.kept < excessPerFamily && (summary.Name == "" || summary.Tally.Count < excessPerName); keep {
 			s.kept++
+			ofFamily.kept++
 		}
 	}
 	if addRecord(&summary.HistoryRecord, &r.HistoryRecord); !keep {
@@ -105,24 +111,23 @@ func family(name string) string {
 
 // take reports whether a record is within an allowance. Further holds also count, up to two minutes' worth, so that a
 // family that is always busy leaves the class to others.
-func (s *sorter) take(from source, a allowance) bool {
-	used := s.used[from]
-	if used == nil {
-		if len(s.used) >= maxTracked && from.thing != 0 {
-			return true // the namespace's allowance decides
+func (s *sorter) take(from source, a allowance) (u *usage, within bool) {
+	if u = s.used[from]; u == nil {
+		if u = new(usage); len(s.used) >= maxTracked && from.thing != 0 {
+			return u, true // the namespace's allowance decides
 		}
 		if s.used == nil {
-			s.used = make(map[source]*int)
+			s.used = make(map[source]*usage)
 		}
-		from.name, used = strings.Clone(from.name), new(int) // the name may be a part of a large command
-		s.used[from] = used
+		from.name = strings.Clone(from.name) // it may be a part of a large command
+		s.used[from] = u
 	}
-	within, most := *used < a.burst, a.burst
+	within, most := u.used < a.burst, a.burst
 	if from.class == holds && from.thing != 0 {
 		most += 2 * a.perMinute
 	}
-	*used = min(*used+1, most)
-	return within
+	u.used = min(u.used+1, most)
+	return u, within
 }
 
 // summaryOf returns the summary to which a record is added.
@@ -189,11 +194,11 @@ func (s *sorter) unfinished() *logv1.Period {
 	if len(s.tallies) == 0 {
 		return nil
 	}
-	return &logv1.Period{FromMs: s.endMs + 1 - minuteMs, ToMs: s.endMs}
+	return minuteOf(s.endMs)
 }
 
-// endMinute passes on the summaries, and refills the allowances. The names with the least time held and waited share one summary.
-func (s *sorter) endMinute(nowMs int64, store func(*record)) {
+// summarize passes on the summaries so far. The names with the least time held and waited share one.
+func (s *sorter) summarize(store func(*record)) {
 	named, others := make(map[uint32]int), make(map[uint32]*record)
 	for _, summary := range slices.SortedFunc(maps.Values(s.tallies), func(a, b *record) int {
 		return cmp.Or(cmp.Compare(b.Tally.WaitedMs+b.Tally.HeldMs, a.Tally.WaitedMs+a.Tally.HeldMs), cmp.Compare(b.Tally.Count, a.Tally.Count), cmp.Compare(a.Name, b.Name))
@@ -211,17 +216,27 @@ func (s *sorter) endMinute(nowMs int64, store func(*record)) {
 	for _, summary := range others {
 		store(summary)
 	}
+	s.tallies = nil
+}
 
-	endMs := nowMs - nowMs%minuteMs + minuteMs - 1
+// beginMinute makes the minute of a time the current one, and refills the allowances.
+func (s *sorter) beginMinute(ms int64, store func(*record)) {
+	s.summarize(store)
+	endMs := minuteOf(ms).ToMs
 	minutes := int(min(max(endMs-s.endMs, 0)/minuteMs, 10_000))
-	for from, used := range s.used {
+	for from, u := range s.used {
 		a := allowances[from.class].family
 		if from.thing == 0 {
 			a = allowances[from.class].namespace
 		}
-		if *used -= minutes * a.perMinute; *used <= 0 {
+		if u.used, u.kept = u.used-minutes*a.perMinute, 0; u.used <= 0 {
 			delete(s.used, from)
 		}
 	}
-	s.endMs, s.tallies, s.kept = endMs, nil, 0
+	s.endMs, s.kept = endMs, 0
+}
+
+func minuteOf(ms int64) *logv1.Period {
+	from := ms - ms%minuteMs
+	return &logv1.Period{FromMs: from, ToMs: from + minuteMs - 1}
 }

@@ -74,7 +74,7 @@ func newFinder(s *Scan, limit int) *finder {
 	}
 	for _, last := range s.Reader.HistoryIfKnown(&queryv1.GetHistory{
 		Form: queryv1.GetHistory_FORM_TOTALS, Things: []logv1.Thing{logv1.Thing_THING_ELECTION, logv1.Thing_THING_SERVICE, logv1.Thing_THING_PARTITION},
-		SinceMs: s.Now.Add(-missedFor).UnixMilli(), Limit: maxVanished,
+		SinceMs: s.Now.Add(-missedFor).UnixMilli(), Limit: maxVanished, Complete: true,
 	}).GetRecords() {
 		names := f.vanished[translate.ResourceRef(last.GetThing(), "").GetKind()]
 		if _, sampled := names[last.GetName()]; sampled || sentence.Millis(last.GetAtMs()-last.GetCard().GetSinceMs()) >= establishedAfter {

@@ -15,6 +15,8 @@ func historyRules(t *trial) {
 		cause string
 	}
 	var ends []end
+	t.sleep(time.Second)
+	first := must(t.sdk.History(ctx, conclave.HistoryQuery{Name: "m"})).Period.Until
 	for range 1 + t.rand.IntN(4) {
 		hold := must(s.Mutex("m").Lock(ctx))
 		t.sleep(t.between(0, 2*time.Second))
@@ -36,7 +38,7 @@ func historyRules(t *trial) {
 		t.Require("R15", slices.Contains(ends, end{r.Token, r.Cause}), "the history has %+v, and the holds were %v", r, ends)
 	}
 	t.Require("R15", len(slices.Compact(slices.Clone(recorded))) == len(recorded), "the history has a hold twice: %v", recorded)
-	if len(past.Gaps)+len(past.Summarized) == 0 && time.Since(past.Period.Since) > 24*time.Hour {
+	if len(past.Gaps)+len(past.Summarized) == 0 && !past.Period.Since.IsZero() && past.Period.Since.Before(first) {
 		t.Equal("R15", "the holds in a history without gaps", recorded, ends)
 	}
 }

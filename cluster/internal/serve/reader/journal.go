@@ -16,18 +16,26 @@ const fillTimeout = time.Second
 // do not provide in time remains a gap.
 func (r *Reader) fillGaps(ctx context.Context, shard uint64, q *queryv1.Query, result *queryv1.GetHistoryResult) {
 	history := q.GetGetHistory()
-	defer func() { history.Within = nil }()
+	createdMs := r.catalog.NamespaceByID(q.GetNamespaceId()).GetCreatedMs()
+	oldestMs := createdMs // no replica has anything before it
+	if r.JournalRetention > 0 {
+		oldestMs = max(oldestMs, result.NowMs-(r.JournalRetention-time.Second).Milliseconds())
+	}
+	defer func() {
+		history.Within = nil
+		journal.BeginAt(history, result, createdMs)
+	}()
 	for _, p := range r.locator.Hosts(shard) {
-		if _, silent := r.locator.Report(p.Name()); len(result.Gaps) == 0 || silent != 0 {
+		history.Within = journal.Missing(history, result)
+		if _, silent := r.locator.Report(p.Name()); silent != 0 || len(history.Within) == 0 || history.Within[len(history.Within)-1].ToMs < oldestMs {
 			continue
 		}
-		history.Within = result.Gaps
 		encoded, err := q.MarshalVT()
 		if err != nil {
 			return
 		}
 		ctx, cancel := context.WithTimeout(ctx, fillTimeout)
-		response, err := readRemote(ctx, p, &peerv1.ReadRequest{ShardId: shard, Serializable: true, Queries: [][]byte{encoded}})
+		response, err := readRemote(ctx, p, &peerv1.ReadRequest{ShardId: shard, Queries: [][]byte{encoded}})
 		cancel()
 		var answers []*queryv1.Answer
 		if err == nil {

@@ -31,6 +31,9 @@ import (
 
 // Reader is safe for concurrent use.
 type Reader struct {
+	// JournalRetention is that of this node. Set it before the first call.
+	JournalRetention time.Duration
+
 	replicas *replica.Host
 	catalog  *catalog.Catalog
 	locator  *locator.Locator

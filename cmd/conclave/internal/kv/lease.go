@@ -1,6 +1,7 @@
 package kv
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -135,7 +136,7 @@ func newLeaseRevokeCommand(a *cli.App) *cobra.Command {
 				return err
 			}
 			return a.Call(cmd.Context(), func(ctx context.Context, c *conclave.Client) error {
-				released, err := c.RevokeLease(ctx, conclave.LeaseID(id), reason)
+				released, err := c.RevokeLease(ctx, conclave.LeaseID(id), cmp.Or(reason, "revoked by "+cli.Actor("")))
 				if err != nil {
 					return err
 				}
@@ -145,7 +146,7 @@ func newLeaseRevokeCommand(a *cli.App) *cobra.Command {
 			})
 		},
 	}
-	cmd.Flags().StringVar(&reason, "reason", "", "reason to show to the lease's owner")
+	cmd.Flags().StringVar(&reason, "reason", "", "reason to show to the lease's owner and in the history (default: who has revoked it)")
 	return cmd
 }
 

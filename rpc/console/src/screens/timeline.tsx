@@ -32,6 +32,13 @@ function spanOf({ type, time, holder }: HistoryRecord): Span {
   return [began, type === HistoryRecord_Type.CURRENT ? Math.max(began, now.value) : millis(time)];
 }
 
+/** Returns the span of a record's bar. A status lasts until the next status or the end of its instance. */
+function barOf(record: HistoryRecord, all: HistoryRecord[]): Span {
+  if (record.type !== HistoryRecord_Type.STATUS) return spanOf(record);
+  const next = all.slice(0, all.indexOf(record)).findLast(({ type, instanceId }) => type !== HistoryRecord_Type.CURRENT && instanceId === record.instanceId);
+  return [millis(record.time), next ? millis(next.time) : now.value];
+}
+
 function toneOf({ type, lost, totals, cause }: HistoryRecord): Tone {
   if (lost || totals?.lost) return "red";
   if (type === HistoryRecord_Type.STATUS) return cause === "serving" ? "green" : "amber";
@@ -84,7 +91,7 @@ function Chart({ records, unknown, shown: [from, to], at }: { records: HistoryRe
               <rect class="unknown" {...place(span, 0.3)} height="100%" />
             ))}
             {some.toSorted((a, b) => a.type - b.type).map((record) => (
-              <rect class={record.lost ? "blue" : toneOf(record)} {...place(spanOf(record), 0.3)} y="4" height="12" rx="2">
+              <rect class={record.lost ? "blue" : toneOf(record)} {...place(barOf(record, some), 0.3)} y="4" height="12" rx="2">
                 <title>{`${clock(spanOf(record)[0])}: ${causeOf(record)}`}</title>
               </rect>
             ))}
@@ -111,7 +118,7 @@ function columns(withParts: boolean): Column<HistoryRecord>[] {
   const part: Column<HistoryRecord> = { title: "Part", class: "wrap", cell: (r) => <Text of={partOf(r)} /> };
   return [
     { title: "Began", class: "soft wide", cell: (r) => clock(spanOf(r)[0]) },
-    { title: "Ended", class: "wrap soft", cell: (r) => (ended(r) ? <>{clock(millis(r.time))} <small>after {duration(spanOf(r)[1] - spanOf(r)[0])}</small></> : dash) },
+    { title: "Ended", class: "wrap soft", cell: (r) => (ended(r) ? <>{clock(millis(r.time))} <small>after {duration(spanOf(r)[1] - spanOf(r)[0])}</small></> : <small>since {clock(spanOf(r)[0])}</small>) },
     ...(withParts ? [part] : []),
     { title: "Holder", class: "wrap", cell: (r) => <><Text of={holderOf(r)} /> <small class="wide"><Text of={details(r)} /></small></> },
     { title: "Token", class: "number soft wide", cell: (r) => (r.token ? String(r.token) : dash) },

@@ -29,7 +29,7 @@ const (
 	GetHistory_FORM_UNSPECIFIED GetHistory_Form = 0
 	// For each resource, a record with only its type and name.
 	GetHistory_FORM_NAMES GetHistory_Form = 1
-	// For each resource, its last record with the tally of all. A hold can count twice.
+	// For each resource, its last record with the tally of its newest eight.
 	GetHistory_FORM_TOTALS GetHistory_Form = 2
 	// Exact totals of the resources that had waiters, by the time waited.
 	GetHistory_FORM_CONTENTION GetHistory_Form = 3
