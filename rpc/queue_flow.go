@@ -78,7 +78,7 @@ func planPauseQueue(req *conclavev1.PauseQueueRequest) (out change[*conclavev1.P
 func planResumeQueue(req *conclavev1.ResumeQueueRequest) (out change[*conclavev1.ResumeQueueResponse], err error) {
 	if err := validated(req, func(c *check) {
 		c.name("queue", req.GetQueue())
-		c.reason("only.reason", req.GetOnly().GetReason())
+		c.text("only.reason", req.GetOnly().GetReason(), maxTextBytes)
 	}); err != nil {
 		return out, err
 	}
