@@ -41,7 +41,7 @@ func (j *Journal) logLosses(ctx context.Context) {
 func (l loss) describe(line *zerolog.Event) *zerolog.Event {
 	line = line.Str("kind", strings.ToLower(strings.TrimPrefix(l.Thing.String(), "THING_"))).Str("name", l.Name)
 	for _, field := range [][2]string{
-		{"instance", l.InstanceId}, {"address", l.Address}, {"partitions", FormatPartitions(l.HistoryRecord)},
+		{"instance", l.InstanceId}, {"partitions", FormatPartitions(l.HistoryRecord)},
 		{"identity", l.Card.GetIdentity()}, {"host", l.Card.GetHost()}, {"purpose", l.Card.GetPurpose()}, {"user", l.Card.GetUser()},
 		{"cause", l.Cause}, {"reason", l.Reason}, {"actor", l.Actor}, {"ended_by", l.User},
 	} {
