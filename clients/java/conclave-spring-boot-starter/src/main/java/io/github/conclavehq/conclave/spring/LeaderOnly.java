@@ -28,7 +28,8 @@ public @interface LeaderOnly {
 
     /**
      * The term is lost if no method of the election ends for this long, such as {@code 5m}, so choose more than the time
-     * between the ends of two calls. {@link Term#extend} also restarts it. An election has one limit. Default: none.
+     * between the ends of two calls. No end counts while another call has run for longer than the limit.
+     * {@link Term#extend} also restarts it. An election has one limit. Default: none.
      */
     String timeLimit() default "";
 }

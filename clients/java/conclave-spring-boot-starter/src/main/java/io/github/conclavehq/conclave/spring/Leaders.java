@@ -38,8 +38,19 @@ final class Leaders extends Loops implements MethodInterceptor, SmartInitializin
     private final Blocks blocks;
     private final Map<String, Election> elections = new ConcurrentHashMap<>();
 
+    /** A call of a method. Two that begin at the same time are distinct. */
+    private static final class Run {
+        final Term term;
+        final long began = System.nanoTime();
+
+        Run(Term term) {
+            this.term = term;
+        }
+    }
+
     private final class Election {
         final String name;
+        final Set<Run> running = ConcurrentHashMap.newKeySet();
         volatile boolean fenced;
         volatile @Nullable Duration timeLimit;
 
@@ -58,6 +69,12 @@ final class Leaders extends Loops implements MethodInterceptor, SmartInitializin
 
         Optional<Term> term() {
             return Optional.ofNullable(candidacy).flatMap(Candidacy::term);
+        }
+
+        /** Reports whether a call in a term has run for longer than a limit. */
+        boolean hangs(Term term, Duration limit) {
+            long now = System.nanoTime();
+            return running.stream().anyMatch(run -> run.term == term && now - run.began > limit.toNanos());
         }
 
         void join() {
@@ -201,6 +218,8 @@ final class Leaders extends Loops implements MethodInterceptor, SmartInitializin
             return skipped;
         }
         blocks.fencing().set(term, election.fenced);
+        Run run = new Run(term);
+        election.running.add(run);
         try {
             return blocks.observations().inTerm(term, () -> term.call(same -> Blocks.run(call)));
         } catch (ConclaveException e) {
@@ -209,7 +228,9 @@ final class Leaders extends Loops implements MethodInterceptor, SmartInitializin
             }
             return skipped; // the term has just ended
         } finally {
-            if (election.timeLimit != null) {
+            election.running.remove(run);
+            Duration limit = election.timeLimit;
+            if (limit != null && !election.hangs(term, limit)) {
                 extend(term);
             }
         }

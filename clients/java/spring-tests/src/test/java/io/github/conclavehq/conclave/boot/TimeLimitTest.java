@@ -14,6 +14,7 @@ import io.github.conclavehq.conclave.spring.LeaderOnly;
 import io.github.conclavehq.conclave.spring.Locked;
 import java.time.Duration;
 import java.util.Optional;
+import java.util.concurrent.CompletableFuture;
 import org.junit.jupiter.api.Test;
 import org.springframework.scheduling.annotation.EnableScheduling;
 import org.springframework.scheduling.annotation.Scheduled;
@@ -38,6 +39,45 @@ class TimeLimitTest {
         public Optional<Long> round() {
             Term.current().sleep(work);
             return Optional.of(Term.current().token());
+        }
+    }
+
+    static class Pair {
+        @LeaderOnly(value = "e", timeLimit = "4s")
+        @Scheduled(initialDelay = 3_000_000, fixedDelay = 3_000_000)
+        public Optional<Long> hang() {
+            Term.current().sleep(Duration.ofSeconds(20));
+            return Optional.empty();
+        }
+
+        @LeaderOnly("e")
+        @Scheduled(initialDelay = 3_000_000, fixedDelay = 3_000_000)
+        public Optional<Long> round() {
+            Term.current().sleep(Duration.ofMillis(100));
+            return Optional.of(Term.current().token());
+        }
+    }
+
+    @Test
+    void healthyMethodDoesNotKeepTheTermOfAHungOne(Sandbox sandbox) {
+        try (var context = Applications.on(sandbox, Applications.Plain.class, Pair.class, Scheduling.class)
+                .run()) {
+            Pair pair = context.getBean(Pair.class);
+            scheduled(pair::round).orElseThrow();
+            var hung = CompletableFuture.runAsync(
+                    () -> assertEquals(
+                            Reason.TIME_LIMIT,
+                            assertThrows(LostException.class, () -> scheduled(pair::hang))
+                                    .reason()),
+                    task -> new Thread(task).start());
+            while (!hung.isDone()) {
+                try {
+                    scheduled(pair::round);
+                } catch (LostException e) {
+                    assertEquals(Reason.TIME_LIMIT, e.reason());
+                }
+            }
+            hung.join();
         }
     }
 
