@@ -21,9 +21,9 @@ import { wasClosed } from "./lease/leases.js";
 import type { Use } from "./lease/pool.js";
 import type { ObservedKind } from "./observer.js";
 import { checkOptions, knownOptions } from "./options.js";
-import { type CallOptions, callOptions } from "./rpc/rpc.js";
+import type { CallOptions } from "./rpc/rpc.js";
 import type { Observed } from "./telemetry.js";
-import { causedBy, onAbort, settles } from "./util/abort.js";
+import { causedBy, onAbort, Scope, settles } from "./util/abort.js";
 
 /** Something that can fence a write: a lock's hold, an election's term or a job. */
 export interface Fence {
@@ -259,28 +259,32 @@ export abstract class Possession implements AsyncDisposable {
 /** What can have a time limit: the holds of one or several locks, or a term. */
 export abstract class Limited extends Possession {
   readonly #lease: Lease;
+  readonly #lifetime: Grant["lifetime"];
   readonly #keys: GrantKey[];
 
   constructor(init: TenureInit, names: readonly string[] = [init.grant.key.name]) {
     super(init);
     this.#lease = init.lease;
+    this.#lifetime = init.grant.lifetime;
     this.#keys = names.map((name) => ({ ...init.grant.key, name }));
   }
 
-  /** Restarts its `timeLimitMs`, if it has one. It rejects with a `LostError` if it was lost. */
+  /**
+   * Restarts its `timeLimitMs`, if it has one. It rejects with a `LostError` if it was lost. Without a `timeoutMs`, it
+   * retries for as long as the grant lasts.
+   */
   async extend(options: CallOptions = {}): Promise<void> {
     checkOptions("extend", options, knownOptions.call);
     this.check();
+    using signal = new Scope(options.signal, this.#lifetime);
+    const { timeoutMs } = options;
     try {
-      await this.#lease.call(LeaseService.method.extendTimeLimit, { grants: this.#keys }, this.#limits(options));
+      await this.#lease.call(LeaseService.method.extendTimeLimit, { grants: this.#keys }, { signal, timeoutMs });
     } catch (error) {
+      this.check();
       if (isGone(error)) await this.verify(); // it rejects with the cause of the loss
       throw error;
     }
-  }
-
-  #limits(options: CallOptions): CallOptions {
-    return { ...callOptions(options), timeoutMs: options.timeoutMs ?? this.#lease.rpc.timeoutMs };
   }
 }
 

@@ -109,6 +109,14 @@ func (a *App) Format() string { return a.format }
 // Timeout returns the value of --timeout. Zero means no limit.
 func (a *App) Timeout() time.Duration { return a.timeout }
 
+// DefaultToNoTimeout removes the limit of --timeout, unless that flag was given. It is for a request about the grant
+// of an enclosing wrapper, which stops this process at a loss.
+func (a *App) DefaultToNoTimeout(cmd *cobra.Command) {
+	if !cmd.Flags().Changed("timeout") {
+		a.timeout = 0
+	}
+}
+
 // DialTimeout returns the value of --dial-timeout.
 func (a *App) DialTimeout() time.Duration { return a.dialTimeout }
 

@@ -40,12 +40,14 @@ func checkOutsideTerm(ctx context.Context, a *cli.App, name string) error {
 
 func newElectionExtendCommand(a *cli.App) *cobra.Command {
 	return &cobra.Command{
-		Use:     "extend",
-		Short:   "Restart the time limit of the enclosing elect command",
-		Long:    `Restart the --time-limit of the "conclave elect" that runs the calling command. It fails if the term was lost.`,
+		Use:   "extend",
+		Short: "Restart the time limit of the enclosing elect command",
+		Long: `Restart the --time-limit of the "conclave elect" that runs the calling command. It fails if the term was lost.
+It waits through an outage, unless --timeout is given.`,
 		Example: `  conclave elect scheduler "$(hostname)" --time-limit 1m -- sh -c 'while ./round && conclave election extend; do sleep 10; done'`,
 		Args:    cli.Args(),
 		RunE: func(cmd *cobra.Command, _ []string) error {
+			a.DefaultToNoTimeout(cmd)
 			return a.Call(cmd.Context(), func(ctx context.Context, c *conclave.Client) error {
 				name, term := enclosingTerm(a)
 				if term == 0 {

@@ -110,20 +110,27 @@ public abstract sealed class Tenure extends Grant implements AutoCloseable permi
     }
 
     /**
-     * Restarts its time limit, if it has one.
+     * Restarts its time limit, if it has one. It retries for as long as the grant lasts.
      *
      * @throws LostException if it was lost
      */
     public void extend() {
+        extendWithin(Time.FOREVER);
+    }
+
+    /** Like {@link #extend()}, but retries only for this long. */
+    public void extend(Duration timeout) {
+        extendWithin(Args.millis("the timeout", timeout, 1, Args.YEAR_MS));
+    }
+
+    private void extendWithin(double timeoutMs) {
         state.checkHeld();
         List<Wire.Grant> grants =
                 state.withParts().stream().map(part -> part.key.toWire()).toList();
         try {
-            state.lease.call(
-                    new Wire.ExtendTimeLimitRequest().grants(grants),
-                    state.lifetime,
-                    state.lease.rpc.config.timeoutMs());
+            state.lease.call(new Wire.ExtendTimeLimitRequest().grants(grants), state.lifetime, timeoutMs);
         } catch (ConclaveException e) {
+            state.checkHeld();
             if (Errors.isGone(e)) {
                 verify(); // it throws the cause of the loss
             }
