@@ -18,6 +18,8 @@ const stallMarginMs = 50;
 const maxProbePauseMs = 30_000;
 /** Applies until the usual response time is known. */
 const firstPatienceMs = 1000;
+/** Ends the use of an expired instance. */
+const maxSilenceMs = 5000;
 const wakesPerChoice = 8;
 
 /** A tier is the sum of those of these that apply. Higher ones are better. */
@@ -34,10 +36,21 @@ class Peer {
   unanswered = 0;
   firstSent = 0;
   lastSent = 0;
+  /** The unanswered requests whose callers still wait. It is above 0 since `openSince`, and earlier for `waitedMs`. */
+  open = 0;
+  openSince = 0;
+  waitedMs = 0;
 
   reset(avoidedUntil?: number): void {
     this.avoidedUntil = avoidedUntil;
     this.unanswered = 0;
+    this.open = 0;
+    this.waitedMs = 0;
+  }
+
+  /** For how long requests have been open since its last response. */
+  silenceMs(now: number): number {
+    return this.waitedMs + (this.open > 0 ? now - this.openSince : 0);
   }
 
   /** Whether it gets requests only if no other address can. */
@@ -121,7 +134,11 @@ export class InstancePool {
       const entry = this.#entries.get(told.id);
       if (entry && gone.delete(told.id)) this.#expire(entry, told, now);
     }
-    for (const id of gone) this.#remove(this.#entries.get(id));
+    for (const id of gone) {
+      const entry = this.#entries.get(id);
+      // A node that has restarted no longer knows the instances that had expired.
+      if (entry?.until === Infinity || !snapshot) this.#remove(entry);
+    }
     for (let oldest = this.#expiring[0]; oldest && (!oldest.home || oldest.until <= now); oldest = this.#expiring[0]) {
       this.#expiring.shift();
       if (oldest.home) this.#remove(oldest);
@@ -197,7 +214,7 @@ export class InstancePool {
     const skipped: Entry[] = [];
     try {
       for (let entry = home.draw(); entry; entry = home.draw()) {
-        if (entry.until <= now) {
+        if (entry.until <= now || (entry.until < Infinity && entry.peer.silenceMs(now) >= maxSilenceMs)) {
           this.#remove(entry);
         } else if (home === this.#active[entry.tier] && entry.peer.suspended(now, this.#patienceMs)) {
           entry.move(this.#resting[entry.tier]);
@@ -221,13 +238,24 @@ export class InstancePool {
     if (!peer) return;
     if (peer.avoidedUntil !== undefined) peer.avoidedUntil = now + avoidMs; // only this one finds out if it is back
     if (peer.unanswered++ === 0) peer.firstSent = now;
+    if (peer.open++ === 0) peer.openSince = now;
     peer.lastSent = now;
+  }
+
+  /** Records the timeout or cancellation of a request. */
+  abandoned(address: string, now: number): void {
+    const peer = this.#peers.get(address);
+    if (!peer?.open) return;
+    peer.waitedMs = peer.silenceMs(now);
+    peer.openSince = now;
+    peer.open--;
   }
 
   /** Undoes `sent` for a request that has failed otherwise than by a timeout or a cancellation. */
   withdraw(address: string): void {
     const peer = this.#peers.get(address);
     if (peer?.unanswered) peer.unanswered--;
+    if (peer?.open) peer.open--;
   }
 
   responded(address: string, tookMs: number): void {

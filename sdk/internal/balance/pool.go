@@ -101,7 +101,8 @@ func (p *Pool) Apply(res *conclavev1.WatchInstancesResponse, now time.Time) {
 		}
 	}
 	for id, isGone := range gone {
-		if e := p.entries[id]; e != nil && isGone {
+		// A node that has restarted no longer knows the instances that had expired.
+		if e := p.entries[id]; e != nil && isGone && (e.until.IsZero() || !res.GetSnapshot()) {
 			p.remove(e)
 		}
 	}
@@ -235,7 +236,7 @@ func (p *Pool) wake(now time.Time) {
 func (p *Pool) draw(set *weighted, now time.Time, eligible func(*conclavev1.Instance) bool) (e *entry) {
 	var skipped []*entry
 	for e = set.draw(); e != nil; e = set.draw() {
-		if !e.until.IsZero() && !now.Before(e.until) {
+		if !e.until.IsZero() && (!now.Before(e.until) || e.peer.silence(now) >= maxSilence) {
 			p.remove(e)
 		} else if set == &p.active[e.tier] && e.peer.suspended(now, p.patience()) {
 			set.remove(e)

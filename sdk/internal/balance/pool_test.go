@@ -125,7 +125,7 @@ func TestPoolStaysConsistent(t *testing.T) {
 			t.Fatalf("chose %v among %v", chosen, p.entries)
 		}
 	}
-	p.Apply(&conclavev1.WatchInstancesResponse{Snapshot: true}, now)
+	p.Apply(&conclavev1.WatchInstancesResponse{Snapshot: true}, now.Add(20*time.Second)) // expired entries last until then
 	if len(p.entries)+len(p.peers)+len(p.expiring)+p.listed > 0 || p.Choose(now, all) != nil {
 		t.Errorf("an empty pool is %+v", p)
 	}
