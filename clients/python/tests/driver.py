@@ -170,7 +170,7 @@ class Operation(Request, PartitionRequests):
         self.earlier().stop.set()
 
     def do_extend(self):
-        self.earlier().hold.extend()
+        self.earlier().hold.extend(**self.seconds(timeout="timeout_ms"))
 
     def do_campaign(self):
         self.hold = client.election(self.name, **self.seconds(ttl="ttl_ms", time_limit="limit_ms")).campaign()
@@ -238,7 +238,8 @@ class Operation(Request, PartitionRequests):
         web, host = http_client(self.name, *options), self.name
         if self.fields.get("direct"):
             host = client.balancer(self.name).pick().address
-        return {"value": web.request(self.value, f"http://{host}{self.key}").raise_for_status().text}
+        response = web.request(self.value, f"http://{host}{self.key}", **self.seconds(timeout="timeout_ms"))
+        return {"value": response.raise_for_status().text}
 
     def do_watch(self):
         start = self.fields.get("revision", 0)

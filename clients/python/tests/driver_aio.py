@@ -138,7 +138,7 @@ class Operation(Request, AsyncPartitionRequests):
         self.earlier().task.cancel()
 
     async def do_extend(self):
-        await self.earlier().hold.extend()
+        await self.earlier().hold.extend(**self.seconds(timeout="timeout_ms"))
 
     async def do_campaign(self):
         async def report_loss():
@@ -218,7 +218,9 @@ class Operation(Request, AsyncPartitionRequests):
         web, host = http_client(self.name, *options), self.name
         if self.fields.get("direct"):
             host = (await client.balancer(self.name).pick()).address
-        return {"value": (await web.request(self.value, f"http://{host}{self.key}")).raise_for_status().text}
+        limit = self.seconds(timeout="timeout_ms")
+        response = await web.request(self.value, f"http://{host}{self.key}", **limit)
+        return {"value": response.raise_for_status().text}
 
     async def do_watch(self):
         watch = client.watch(self.key, prefix=True, start_revision=self.fields.get("revision", 0))

@@ -65,7 +65,7 @@ interface State {
   release?: () => Promise<unknown>;
   /** Ends the block of a lock. */
   leave?: () => void;
-  extend?: () => Promise<void>;
+  extend?: (options: { timeoutMs?: number }) => Promise<void>;
   block?: DriverBlock;
   view?: View<ViewState>;
   /** The running jobs, each with a function that ends its handler. */
@@ -154,7 +154,7 @@ function lock(request: Request, state: State, emit: Emit): Promise<Fields> {
       new Promise((leave) => {
         state.hold = hold;
         state.leave = leave;
-        state.extend = () => hold.extend();
+        state.extend = (limits) => hold.extend(limits);
         state.within = AsyncResource.bind((run) => run());
         // Unlike the end of the block, an explicit release reports a failed request.
         state.release = () => Promise.all([hold.release().finally(leave), ended]);
@@ -261,13 +261,13 @@ const operations: Record<string, Operation> = {
     states.get(of)?.controller.abort();
     return {};
   },
-  async extend({ of }) {
-    await states.get(of)?.extend?.();
+  async extend({ of, timeout_ms: timeoutMs }) {
+    await states.get(of)?.extend?.({ timeoutMs });
     return {};
   },
   async campaign({ name, ttl_ms, limit_ms }, state, emit) {
     const term = await client.election(name).campaign({ ttlMs: ttl_ms, timeLimitMs: limit_ms });
-    state.extend = () => term.extend();
+    state.extend = (limits) => term.extend(limits);
     state.release = () => term.release();
     reportLoss(term.signal, emit);
     return { token: term.token };
@@ -347,11 +347,11 @@ const operations: Record<string, Operation> = {
     state.release = () => registration.close();
     return {};
   },
-  async request({ name, key, value: method, direct, zone, where }) {
+  async request({ name, key, value: method, direct, zone, where, timeout_ms }) {
     const balancer = client.balancer(name, { zone, where: Object.fromEntries(where ? [where.split("=")] : []) });
     const response = await (direct
       ? fetch(`http://${(await balancer.pick()).address}${key}`, { method })
-      : balancer.fetch(key, { method }));
+      : balancer.fetch(key, { method, signal: timeout_ms ? AbortSignal.timeout(timeout_ms) : null }));
     if (!response.ok) throw new Error(`status ${response.status}`);
     return { value: await response.text() };
   },

@@ -177,6 +177,61 @@ var balancerCases = map[string]func(*rig){
 		r.require(r.request("GET").response().Error != "", "a request has reached another process at the address")
 	},
 
+	// The proxy empties the list of expiries, as a node's restart does.
+	"Balancer/KeepsExpiredInstancesAfterARestart": func(r *rig) {
+		lost := r.sessionOf(r.root, ttl)
+		r.backend(lost, conclave.Instance{ID: "expired"})
+		r.backend(lost, conclave.Instance{ID: "returns"})
+		reused := r.backend(lost, conclave.Instance{ID: "reused"}).Instance().Address
+		r.reaches("reused", nil)
+		r.expire(lost)
+		r.synchronize(nil)
+		r.Handle("WatchInstances", func(c *proxy.Call) {
+			c.PassChanged(func(m proto.Message) { m.(*conclavev1.WatchInstancesResponse).Expired = nil })
+		})
+		r.Freeze()
+		r.backend(r.rival(), conclave.Instance{ID: "returns", Status: conclave.InstanceStarting})
+		_, err := r.rival().Register(r.brief(), conclave.Instance{Service: "web", ID: "successor", Address: reused, Status: conclave.InstanceStarting})
+		r.must(err)
+		r.reconnect()
+		r.synchronize(nil)
+		r.reachesOnly(15, nil, "expired")
+	},
+
+	"Balancer/DropsAnExpiredInstanceThatHangs": func(r *rig) {
+		const silence = 5 * time.Second
+		lost := r.sessionOf(r.root, ttl)
+		expired := r.backend(lost, conclave.Instance{ID: "expired"})
+		r.reaches("expired", nil)
+		r.expire(lost)
+		r.synchronize(nil)
+		hold := func(with fields) *operation {
+			expired.paused.Store(true)
+			held, request := expired.held.Load(), r.requestWith(with)
+			r.until("the request's arrival", func() bool { return expired.held.Load() > held || request.ended() })
+			return request
+		}
+		// Neither the time after a caller has given up nor that before a response counts.
+		brief := fields{"timeout_ms": silence / 5}
+		hold(brief).fails()
+		r.elapse(silence)
+		slow := hold(nil)
+		r.elapse(silence * 2 / 5)
+		expired.paused.Store(false)
+		slow.ok()
+
+		// One request that is still open and two that have timed out add up.
+		hold(brief).fails()
+		hold(brief).fails()
+		open := hold(nil)
+		r.elapse(silence * 7 / 10)
+		held := expired.held.Load()
+		r.requestWith(brief).fails()
+		r.require(expired.held.Load() == held, "a request has reached an expired instance that hangs")
+		expired.paused.Store(false)
+		open.ok()
+	},
+
 	// One successor registers before the expiry, and one after it. Neither is usable.
 	"Balancer/DropsAReusedAddress": func(r *rig) {
 		lost := r.sessionOf(r.root, ttl)

@@ -100,6 +100,7 @@ var notForWrapper = map[string]string{
 	"Shared/CloseCancelsWaits":               oneSession,
 	"Shared/LostTermFreesItsSession":         oneSession,
 	"TimeLimit/ExtendFindsTheLoss":           "the extension is a command of its own, which only fails",
+	"TimeLimit/ExtendEndsWithTheGrant":       killsItsChild,
 	"Ahead/":                                 "a wrapper starts a process for each job, and so claims none ahead",
 	"Balancer/":                              noBalancer,
 	"Enclosed/":                              "a nested command is part of the child's process tree, which ends with the grant",

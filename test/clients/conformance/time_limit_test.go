@@ -69,6 +69,20 @@ func (k limitedKind) failsIfDropped(r *rig) {
 	k.succeed(r)
 }
 
+// extendsAfterAnOutage has an outage that is longer than the default timeout of every client.
+func (k limitedKind) extendsAfterAnOutage(r *rig) {
+	held := r.start(k.op, fields{"name": resource, "ttl_ms": longTTL, "limit_ms": time.Hour})
+	held.ok()
+	r.Handle("ExtendTimeLimit", (*proxy.Call).BadGateway)
+	patient := r.start("extend", fields{"of": held})
+	r.elapse(16 * time.Second)
+	r.require(!patient.ended(), "the extension has ended during the outage")
+	r.start("extend", fields{"of": held, "timeout_ms": time.Second / 2}).fails()
+	r.Handle("ExtendTimeLimit", nil)
+	patient.ok()
+	held.never("lost")
+}
+
 // timeLimitCases are about promise R13.
 var timeLimitCases = map[string]func(*rig){
 	"TimeLimit/lock":          limitedLock.endsUnlessExtended,
@@ -96,6 +110,16 @@ var timeLimitCases = map[string]func(*rig){
 		r.until("the time limit", func() bool { return r.mutex(resource).Hold == nil })
 		r.start("extend", fields{"of": held}).fails("TIME_LIMIT")
 		held.event("lost")
+	},
+
+	"TimeLimit/ExtendOutlastsAnOutage/lock": limitedLock.extendsAfterAnOutage,
+	"TimeLimit/ExtendOutlastsAnOutage/term": limitedTerm.extendsAfterAnOutage,
+
+	"TimeLimit/ExtendEndsWithTheGrant": func(r *rig) {
+		held := r.start("lock", fields{"name": resource, "ttl_ms": ttl, "limit_ms": time.Hour})
+		held.ok()
+		r.Freeze()
+		r.start("extend", fields{"of": held}).fails("SESSION_EXPIRED")
 	},
 
 	"TimeLimit/LeaderCampaignsAgain": func(r *rig) {

@@ -76,7 +76,11 @@ func (o *operation) run(terminated context.Context) (fields, error) {
 		return nil, o.hold(nil, "elect", o.Name, "value", o.limit())
 	case "extend":
 		of := earlier(o.Of)
-		return nil, start(o.ctx, of.child.Env, nil, map[string]string{"lock": "mutex", "campaign": "election"}[of.Op], "extend").wait()
+		args := []string{map[string]string{"lock": "mutex", "campaign": "election"}[of.Op], "extend"}
+		if o.Timeout > 0 {
+			args = append(args, "--timeout", millis(o.Timeout).String())
+		}
+		return nil, start(o.ctx, of.child.Env, nil, args...).wait()
 	case "work":
 		var workers sync.WaitGroup
 		for range o.Concurrency {

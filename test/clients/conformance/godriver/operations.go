@@ -74,9 +74,7 @@ func (o *operation) run() (fields, error) {
 	case "skip":
 		return fields{"held": earlier(o.Of).hold.Remaining() > millis(o.Skip)}, nil
 	case "downgrade":
-		ctx, cancel := o.limited()
-		defer cancel()
-		return nil, earlier(o.Of).hold.Downgrade(ctx)
+		return nil, o.within(earlier(o.Of).hold.Downgrade)
 	case "block_log":
 		logging.Lock()
 		return nil, nil
@@ -90,7 +88,7 @@ func (o *operation) run() (fields, error) {
 	case "campaign":
 		return o.campaign()
 	case "extend":
-		return nil, earlier(o.Of).extend(o.ctx)
+		return nil, o.within(earlier(o.Of).extend)
 	case "work":
 		return nil, o.work()
 	case "finish":
@@ -122,6 +120,13 @@ func (o *operation) limited() (context.Context, context.CancelFunc) {
 		return context.WithCancel(o.ctx)
 	}
 	return context.WithTimeout(o.ctx, millis(o.Timeout))
+}
+
+// within makes a call with the context of limited.
+func (o *operation) within(call func(context.Context) error) error {
+	ctx, cancel := o.limited()
+	defer cancel()
+	return call(ctx)
 }
 
 // stall stops the process, and returns once it has continued.

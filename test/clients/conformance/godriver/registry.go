@@ -56,7 +56,9 @@ func (o *operation) send() (fields, error) {
 		}
 		host, transport = instance.Address, http.DefaultTransport
 	}
-	req, err := http.NewRequestWithContext(o.ctx, o.Value, "http://"+host+o.Key, http.NoBody)
+	ctx, cancel := o.limited()
+	defer cancel()
+	req, err := http.NewRequestWithContext(ctx, o.Value, "http://"+host+o.Key, http.NoBody)
 	if err != nil {
 		return nil, err
 	}

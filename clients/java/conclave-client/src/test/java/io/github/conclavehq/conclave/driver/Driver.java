@@ -180,7 +180,14 @@ public final class Driver {
                 }
             }
             case "stall" -> stall(op);
-            case "extend" -> ((Tenure) earlier(op, "of").subject.join()).extend();
+            case "extend" -> {
+                Tenure tenure = (Tenure) earlier(op, "of").subject.join();
+                if (op.has("timeout_ms")) {
+                    tenure.extend(op.time("timeout_ms"));
+                } else {
+                    tenure.extend();
+                }
+            }
             case "campaign" -> {
                 Term term = election(op).campaign();
                 op.subject.complete(term);
@@ -343,9 +350,10 @@ public final class Driver {
                 .zone(op.text("zone"))
                 .where(op.has("where") ? Map.of(where[0], where[1]) : Map.of());
         String host = op.flag("direct") ? balancer.pick().address() : "service";
-        HttpRequest request = HttpRequest.newBuilder(URI.create("http://" + host + op.text("key")))
-                .method(op.text("value"), HttpRequest.BodyPublishers.noBody())
-                .build();
+        HttpRequest.Builder builder = HttpRequest.newBuilder(URI.create("http://" + host + op.text("key")))
+                .method(op.text("value"), HttpRequest.BodyPublishers.noBody());
+        HttpRequest request =
+                op.option(builder, "timeout_ms", HttpRequest.Builder::timeout).build();
         HttpResponse<String> response = op.flag("direct")
                 ? Direct.HTTP.send(request, HttpResponse.BodyHandlers.ofString())
                 : balancer.send(request, HttpResponse.BodyHandlers.ofString());
