@@ -108,7 +108,7 @@ func TestManualNamesARoleForEveryCommand(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	offline := []string{"server", "etcd", "cert", "completion", "help", "version", "snapshot status", "outbox tables", "outbox replay", "fence tables"}
+	offline := []string{"server", "etcd", "cert", "completion", "help", "version", "snapshot status", "outbox tables", "outbox replay", "fence tables", "partitions locate"}
 	var visit func(*cobra.Command)
 	visit = func(cmd *cobra.Command) {
 		if cmd.Hidden || slices.Contains(offline, commandName(cmd)) {
