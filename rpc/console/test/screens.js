@@ -11,7 +11,7 @@ export async function demoScreens() {
     ["overview", "", /jobs are dead in/],
     ["locks", "locks", "fx/rates"],
     ["lock", "locks/ledger/eu-west", "Root blocker"],
-    ["root-blocker", "locks/fx/rates", "released after"],
+    ["root-blocker", "locks/fx/rates", "Released"],
     ["semaphore", "locks/pdf/render", /shares? of this lock/],
     ["free-lock", "locks/unused", "This lock is free"],
     ["elections", "elections", "billing-run"],
