@@ -44,6 +44,7 @@ func (c *check) historyCursor(token string) *logv1.HistoryRecord {
 	if token == "" {
 		return nil
 	}
+	c.utf8("page_token", token)
 	after := new(logv1.HistoryRecord)
 	if data, err := base64.RawURLEncoding.DecodeString(token); err != nil || len(data) > 4*maxNameBytes || after.UnmarshalVT(data) != nil || after.GetAtMs() <= 0 {
 		c.invalid("page_token", "must be the next_page_token of a response")

@@ -130,6 +130,7 @@ func (c *check) registerInstance(req *conclavev1.RegisterInstanceRequest) {
 	c.optionalName("instance.zone", i.GetZone())
 	known(c, "instance.status", i.GetStatus(), conclavev1.InstanceStatus_name)
 	c.lease("instance.lease_id", i.GetLeaseId())
+	c.utf8("instance.check_error", i.GetCheckError())
 	c.card(i.GetCard())
 }
 
