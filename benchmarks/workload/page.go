@@ -37,7 +37,7 @@ func Page() []Section {
 		section("Takeover after a crash", `takeover-lock curator-takeover-lock postgres-takeover-lock takeover-term takeover-job takeover-instance
 			presence-cycle presence-mass`,
 			"Each run sends SIGKILL to 34 small processes, one at a time. Sessions have a TTL of 10 s, and Conclave's have\n"+
-				"[`release_on_disconnect`](../docs/stopping.md#replace-a-crashed-holder-quickly) with a grace period of 100 ms unless noted. Without it, or if the holder's machine fails, Conclave\n"+
+				"[`release_on_disconnect`](../docs/takeover.md) with a grace period of 100 ms unless noted. Without it, or if the holder's machine fails, Conclave\n"+
 				"waits for the TTL too. Conclave and etcd have three nodes with TLS and authentication. ZooKeeper and PostgreSQL (an advisory lock) have one, with neither."),
 		section("Service registration", "curator-removal dns-10000",
 			"A process with 30 instances is killed, and a watcher times their removal. Each has its own session with a TTL of 10 s, and without `release_on_disconnect`."),

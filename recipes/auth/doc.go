@@ -1,5 +1,5 @@
 // Package auth stores users, roles and permissions in the system's namespace. Package rpc/auth decides with them, before
-// a command is proposed. docs/recipes/auth.md has the guarantees.
+// a command is proposed. docs/promises.md has the guarantees.
 //
 // # Records
 //

@@ -1,4 +1,4 @@
-// Package barrier lets parties wait for each other, in rounds. docs/recipes/barrier.md has the guarantees.
+// Package barrier lets parties wait for each other, in rounds. docs/promises.md has the guarantees.
 //
 //	           all have entered            all have left
 //	GATHERING ──────────────────▶ BEGUN ──────────────────▶ over

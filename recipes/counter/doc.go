@@ -1,4 +1,4 @@
-// Package counter has counters, which also issue IDs and serve as latches. docs/recipes/counter.md has the guarantees.
+// Package counter has counters, which also issue IDs and serve as latches. docs/promises.md has the guarantees.
 //
 // The table Counter has a counter's value and the highest ID that it has issued. A counter at 0 that has issued none has
 // no record. Waits are in the table Place, by the value that they wait for.

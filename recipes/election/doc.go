@@ -1,4 +1,4 @@
-// Package election has leader elections. docs/recipes/election.md has the guarantees.
+// Package election has leader elections. docs/promises.md has the guarantees.
 //
 // # States
 //

@@ -1,5 +1,5 @@
 // Package lease has the commands and queries of leases. A lease that owns something is called a session. Package core
-// has their records and their end, because every recipe depends on those. docs/recipes/lease.md has the guarantees.
+// has their records and their end, because every recipe depends on those. docs/promises.md has the guarantees.
 //
 // # Invariants
 //

@@ -1,5 +1,5 @@
 // Package mutex has locks: exclusive holds, shared holds for read-write locks and semaphores, and requests for several
-// mutexes at once. docs/recipes/mutex.md has the guarantees.
+// mutexes at once. docs/promises.md has the guarantees.
 //
 // # States
 //

@@ -1,4 +1,4 @@
-// Package partition divides a fixed number of partitions among the members of a group. docs/recipes/partition.md has the
+// Package partition divides a fixed number of partitions among the members of a group. docs/promises.md has the
 // guarantees.
 //
 //	         divide            the member's quota shrinks

@@ -1,4 +1,4 @@
-// Package queue has job queues. docs/recipes/queue.md has the guarantees.
+// Package queue has job queues. docs/promises.md has the guarantees.
 //
 // # States of a job
 //

@@ -1,4 +1,4 @@
-// Package rate has rate limits, as token buckets. docs/recipes/rate.md has the guarantees.
+// Package rate has rate limits, as token buckets. docs/promises.md has the guarantees.
 //
 // A caller that finds too few tokens takes them anyway, and is told how long to wait, unless it does not accept so long
 // a wait. So there is no wait queue, and nothing is granted later.

@@ -1,4 +1,4 @@
-// Package registry has service registration. docs/recipes/registry.md has the guarantees.
+// Package registry has service registration. docs/promises.md has the guarantees.
 //
 //	             update, register again
 //	              ┌────────┐

@@ -1,4 +1,4 @@
-// Package schedule enqueues jobs at certain times. docs/recipes/schedule.md has the guarantees.
+// Package schedule enqueues jobs at certain times. docs/promises.md has the guarantees.
 //
 // Nodes can have wrong clocks and different tables of time zones, so no rule reads either. The leader computes the
 // times and proposes FireSchedule (fire.go), and the rule lets each time count once.

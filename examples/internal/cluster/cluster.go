@@ -18,7 +18,7 @@ import (
 const patience = 5 * time.Second
 
 // DisconnectGrace is how soon the grants of a killed example pass on. It suits direct connections;
-// behind a proxy, use at least a second (docs/stopping.md).
+// behind a proxy, use at least a second (docs/takeover.md).
 const DisconnectGrace = 100 * time.Millisecond
 
 // Connect dials endpoints, a comma-separated list of URLs, and fails if no

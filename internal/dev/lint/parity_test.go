@@ -41,7 +41,7 @@ var notRecipes = map[string]string{
 var siblings = []struct {
 	layer, file, owns string
 }{
-	{"docs/recipes", "docs/recipes/NAME.md", "the promise"},
+	{"docs/recipes", "docs/recipes/NAME.md", "the tasks, failures and limits"},
 	{"proto/conclave/v1", "proto/conclave/v1/NAME.proto", "the public API"},
 	{"proto/conclave/log/v1", "proto/conclave/log/v1/NAME.proto", "the commands and their results"},
 	{"proto/conclave/query/v1", "proto/conclave/query/v1/NAME.proto", "the queries and their answers"},

@@ -29,23 +29,24 @@ func TestPromisesAreTested(t *testing.T) {
 			}
 		}
 	}
-	given := make(map[string]string) // by number, the page that gives it
-	for _, page := range r.files {
-		if page != "docs/promises.md" && path.Dir(page) != "docs/recipes" {
-			continue
+	const page = "docs/promises.md"
+	given := make(map[string]bool)
+	for _, m := range promise.FindAllStringSubmatch(mustRead(t, r, page), -1) {
+		if given[m[1]] {
+			t.Errorf("%s defines %s twice", page, m[1])
 		}
-		for _, m := range promise.FindAllStringSubmatch(mustRead(t, r, page), -1) {
-			if given[m[1]] != "" {
-				t.Errorf("%s: %s is a promise of %s already", page, m[1], given[m[1]])
-			}
-			given[m[1]] = page
-			if !cited[m[1]] {
-				t.Errorf("%s: no test cites %s; write the test, or name it where one holds it (`// Promise %s`)", page, m[1], m[1])
-			}
+		given[m[1]] = true
+		if !cited[m[1]] {
+			t.Errorf("%s: no test cites %s; write the test, or name it where one holds it (`// Promise %s`)", page, m[1], m[1])
+		}
+	}
+	for other, text := range userPages(t) {
+		if m := promise.FindStringSubmatch(text); m != nil && other != page {
+			t.Errorf("%s defines %s; move it to %s", other, m[1], page)
 		}
 	}
 	for n := range cited {
-		if given[n] == "" {
+		if !given[n] {
 			t.Errorf("a test cites %s, which no page promises", n)
 		}
 	}

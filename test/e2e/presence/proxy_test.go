@@ -17,7 +17,7 @@ import (
 	"github.com/conclavehq/conclave/test/rig/profile"
 )
 
-// httpProxies have the settings that docs/stopping.md names. SERVERS is one server line for each node.
+// httpProxies have the settings that docs/takeover.md names. SERVERS is one server line for each node.
 var httpProxies = map[string]struct{ flags, server, config string }{
 	"haproxy": {
 		"-db -n 200 -f", "server NODE NODE ssl verify none crt DIR/client.pem\n",

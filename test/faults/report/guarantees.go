@@ -17,7 +17,7 @@ var unchecked = []struct{ ids, why string }{
 	{"A4", "It is decided before a node starts, so no fault affects it. `test/e2e/rights` calls every port of real nodes without credentials."},
 	{"E12 M12 Q9", "They bound the cost of an operation, and computation takes no simulated time."},
 	{"N3", "No fault gives a learner a limit of its own. The tests of `cluster` check it with real nodes."},
-	{"R8 R9", "They need an SQL server, which the simulator cannot host. `test/clients/database` checks them while it pauses and kills real processes."},
+	{"R8 R9 V11", "They need an SQL server, which the simulator cannot host. `test/clients/database` checks them while it pauses and kills real processes."},
 	{"U2", "It needs two releases in one cluster, which the simulator cannot host. `test/released` rolls real nodes back while clients write and hold locks."},
 }
 

@@ -2,14 +2,14 @@ package report
 
 import (
 	"os"
-	"path/filepath"
+
 	"regexp"
 	"strings"
 	"testing"
 )
 
 func TestEveryGuaranteeIsCheckedOrListed(t *testing.T) {
-	pages, err := filepath.Glob("../../../docs/recipes/*.md")
+	text, err := os.ReadFile("../../../docs/promises.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -23,17 +23,11 @@ func TestEveryGuaranteeIsCheckedOrListed(t *testing.T) {
 		}
 	}
 	definition := regexp.MustCompile(`(?m)^- \*\*([A-Z]\d+)\*\* `)
-	for _, page := range append(pages, "../../../docs/promises.md") {
-		text, err := os.ReadFile(page)
-		if err != nil {
-			t.Fatal(err)
+	for _, m := range definition.FindAllStringSubmatch(string(text), -1) {
+		if named[m[1]] == nil {
+			t.Errorf("nothing checks %s: add a checker or a scenario, or give the reason in unchecked", m[1])
 		}
-		for _, m := range definition.FindAllStringSubmatch(string(text), -1) {
-			if named[m[1]] == nil {
-				t.Errorf("nothing checks %s: add a checker or a scenario, or give the reason in unchecked", m[1])
-			}
-			delete(named, m[1])
-		}
+		delete(named, m[1])
 	}
 	for id, by := range named {
 		t.Errorf("%v name %s, which no page defines", by, id)
