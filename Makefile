@@ -308,7 +308,7 @@ lint: $(BUF) $(VITE) $(TSC) $(SITE) ## Run the formatters and analyzers, and che
 
 # Check that the generated code and pages are committed, and that the protos are compatible with the releases.
 check: generate console
-	@changed=$$(git status --porcelain -- proto/gen recipes/dispatch.go internal/api/procedures/list.go docs/configuration.md docs/errors.md docs/commands.md docs/alerts.md rpc/console/dist 'clients/java/*/Wire.java' 'clients/java/*/Reason.java'); \
+	@changed=$$(git status --porcelain -- proto/gen recipes/dispatch.go internal/api/procedures/list.go docs/configuration.md docs/errors.md docs/commands.md rpc/console/dist 'clients/java/*/Wire.java' 'clients/java/*/Reason.java'); \
 		[ -z "$$changed" ] || { printf 'Commit the output of `make generate console`:\n%s\n' "$$changed"; exit 1; }
 	.ci/breaking
 
@@ -317,7 +317,7 @@ generate: $(BUF) ## Generate the Go and Java code from proto/conclave, and the r
 	$(BUF) generate --template proto/buf.gen.query.yaml
 	go run ./internal/dev/generate
 	go run ./internal/dev/generate/java
-	go test -vet=off -count=1 ./internal/config ./sdk/servertest ./cmd/conclave ./test/e2e/monitoring -run='^Test(Error|Alert)?Reference$$' -update
+	go test -vet=off -count=1 ./internal/config ./sdk/servertest ./cmd/conclave -run='^Test(Error)?Reference$$' -update
 
 # CI cannot reach the databases of these tools.
 # Look for known vulnerabilities in the dependencies; run it before a release.

@@ -1,4 +1,4 @@
-# Prometheus alert rules for Conclave. `make generate` writes docs/alerts.md from them.
+# Prometheus alert rules for Conclave. Each description says what to do, and `manual` names the page with the details.
 # They expect one scrape job per cluster, with "conclave" in its name. Adjust the thresholds to your workload.
 groups:
   - name: conclave-cluster

@@ -126,12 +126,12 @@ func TestManualPythonAndTypeScript(t *testing.T) {
 }
 
 func TestManualPlainSQL(t *testing.T) {
-	blocks := manual.Blocks(t, page, "Plain SQL", 3)
 	for _, s := range servers {
 		t.Run(s.name, func(t *testing.T) {
 			i, dir := newInvoices(t, s), t.TempDir()
 			connected := fmt.Sprintf("mariadb --no-defaults -h 127.0.0.1 -P %d -u root %s", s.port, i.db.database)
-			script := blocks[0] + pick(s, blocks[1], strings.Replace(blocks[2], "mariadb billing", connected, 1))
+			example := testkit.Value(os.ReadFile(filepath.Join(manual.Root(t), "examples/sqlfence", pick(s, "postgres.sh", "mariadb.sh"))))(t)
+			script := strings.Replace(string(example), "mariadb billing", connected, 1)
 			testkit.Must(t, os.WriteFile(filepath.Join(dir, "send.sh"), []byte(script), 0o600))
 			const locked = "conclave lock invoice/42 -- bash send.sh"
 			for range 2 {

@@ -24,35 +24,35 @@ import (
 	"github.com/conclavehq/conclave/test/rig/profile"
 )
 
-var update = flag.Bool("update", false, "write docs/alerts.md and docs/metrics.md instead of checking them")
+var update = flag.Bool("update", false, "write docs/metrics.md instead of checking it")
 
-// TestAlertReference checks that docs/alerts.md is current, and that each alert says what to do.
-func TestAlertReference(t *testing.T) {
+// TestAlertsSayWhatToDo checks that each alert has a description, and that its link into the manual works.
+func TestAlertsSayWhatToDo(t *testing.T) {
 	var file struct {
 		Groups []struct {
 			Rules []struct {
-				Alert, For          string
-				Labels, Annotations map[string]string
+				Alert       string
+				Annotations map[string]string
 			}
 		}
 	}
 	testkit.Must(t, yaml.Unmarshal([]byte(readFile(t, alertsFile)), &file))
-	var page strings.Builder
-	page.WriteString("[Monitoring](monitoring.md#alerts-and-dashboard) shows how to install these rules.\n\n")
-	page.WriteString("| Alert | Severity | After | What to do |\n|---|---|---|---|\n")
 	for _, group := range file.Groups {
 		for _, rule := range group.Rules {
-			action := rule.Annotations["description"]
-			if action == "" {
+			if rule.Annotations["description"] == "" {
 				t.Errorf("%s has no description", rule.Alert)
 			}
-			if link := strings.TrimPrefix(rule.Annotations["manual"], "docs/"); link != "" {
-				action += " [More](" + link + ")"
+			page, anchor, _ := strings.Cut(rule.Annotations["manual"], "#")
+			if page == "" {
+				continue
 			}
-			fmt.Fprintf(&page, "| `%s` | %s | %s | %s |\n", rule.Alert, rule.Labels["severity"], rule.For, action)
+			headings := submatches(`(?m)^#+ (.*)`, readFile(t, "../../../"+page))
+			named := func(heading string) bool { return strings.ReplaceAll(strings.ToLower(heading), " ", "-") == anchor }
+			if anchor != "" && !slices.ContainsFunc(headings, named) {
+				t.Errorf("%s: %s has no heading for #%s", rule.Alert, page, anchor)
+			}
 		}
 	}
-	manual.Generated(t, *update, "alerts.md", "Alerts", "make generate", "deploy/monitoring/alerts.yaml", page.String())
 }
 
 // TestMetricReference checks that docs/metrics.md has exactly the metrics that a node exports.
@@ -104,7 +104,7 @@ var (
 	histogramParts = regexp.MustCompile(`_seconds_(bucket|count|sum)$`)
 )
 
-// metricTable describes the metrics in the text of some scrapes.
+// metricTable describes Conclave's own metrics in the text of some scrapes, and lists the names of etcd's.
 func metricTable(t *testing.T, text string) string {
 	labels := make(map[string][]string)
 	for series := range parse(t, text) {
@@ -116,11 +116,16 @@ func metricTable(t *testing.T, text string) string {
 			}
 		}
 	}
-	var rows []string
+	var rows, etcds []string
 	for _, m := range description.FindAllStringSubmatch(text, -1) {
+		if !strings.HasPrefix(m[1], "conclave_") {
+			etcds = append(etcds, "`"+m[1]+"`")
+			continue
+		}
 		rows = append(rows, fmt.Sprintf("| `%s` | %s | %s | %s |\n", m[1], m[3], strings.Join(sortedSet(labels[m[1]]), ", "), m[2]))
 	}
-	return "| Metric | Type | Labels | Meaning |\n|---|---|---|---|\n" + strings.Join(sortedSet(rows), "")
+	return "| Metric | Type | Labels | Meaning |\n|---|---|---|---|\n" + strings.Join(sortedSet(rows), "") +
+		"\nThese have the names of etcd's metrics. `/metrics` has the help text of each.\n\n" + strings.Join(sortedSet(etcds), ",\n")
 }
 
 func sortedSet(all []string) []string { return slices.Compact(slices.Sorted(slices.Values(all))) }
