@@ -35,7 +35,7 @@ func TestManualLiveImportAndBack(t *testing.T) {
 	ctx, source, env, dir := testkit.Within(t, 4*rig.Patience), all.dial(), destination(t), t.TempDir()
 	testkit.Value(source.Put(ctx, "copied", "v"))(t)
 	commands := strings.NewReplacer("http://10.0.0.1:2379", all[0].ClientURL, "http://10.0.0.2:2379", all[1].ClientURL).
-		Replace(manual.Blocks(t, importPage, "Importing a live cluster", 2)[0])
+		Replace(manual.Blocks(t, importPage, "Importing a live cluster", 1)[0])
 	cmd := exec.Command("bash", "-c", "unset ${!ETCDCTL_*}; exec "+commands) // those variables would be the source's
 	cmd.Env = append(launch.Environment(), env...)
 	importing := testkit.Value(launch.Start(cmd))(t)

@@ -89,7 +89,7 @@ func TestMetricReference(t *testing.T) {
 		pause.For(ctx, 50*time.Millisecond) // the size is measured in the background
 	}
 	manual.Generated(t, *update, "metrics.md", "Metrics", "go test ./test/e2e/monitoring -run TestMetricReference -update", "a node's metrics",
-		"[Monitoring](monitoring.md#metrics) explains how to scrape and aggregate these.\n\n"+metricTable(t, text))
+		"[Monitoring](monitoring.md#metrics) explains how to scrape and aggregate these.\n"+metricTable(t, text))
 	for _, metric := range submatches(`\b(`+ownMetric+`)\b`, readFile(t, "../../../docs/monitoring.md")) {
 		if !strings.Contains(text, "# HELP "+metric+" ") {
 			t.Errorf("the manual names %s, which the node does not export", metric)
@@ -122,10 +122,24 @@ func metricTable(t *testing.T, text string) string {
 			etcds = append(etcds, "`"+m[1]+"`")
 			continue
 		}
-		rows = append(rows, fmt.Sprintf("| `%s` | %s | %s | %s |\n", m[1], m[3], strings.Join(sortedSet(labels[m[1]]), ", "), m[2]))
+		if want := typeByName(m[1]); m[3] != want {
+			t.Errorf("%s is a %s, but the page says that such a name is a %s", m[1], m[3], want)
+		}
+		rows = append(rows, fmt.Sprintf("| `%s` | %s | %s |\n", m[1], strings.Join(sortedSet(labels[m[1]]), ", "), m[2]))
 	}
-	return "| Metric | Type | Labels | Meaning |\n|---|---|---|---|\n" + strings.Join(sortedSet(rows), "") +
+	return "The table has counters, which end with `_total`, histograms, which end with `_duration_seconds`, and gauges.\n\n" +
+		"| Metric | Labels | Meaning |\n|---|---|---|\n" + strings.Join(sortedSet(rows), "") +
 		"\nThese have the names of etcd's metrics. `/metrics` has the help text of each.\n\n" + strings.Join(sortedSet(etcds), ",\n")
+}
+
+func typeByName(metric string) string {
+	switch {
+	case strings.HasSuffix(metric, "_total"):
+		return "counter"
+	case strings.HasSuffix(metric, "_duration_seconds"):
+		return "histogram"
+	}
+	return "gauge"
 }
 
 func sortedSet(all []string) []string { return slices.Compact(slices.Sorted(slices.Values(all))) }
