@@ -36,6 +36,14 @@ type change[Res procedures.Message] struct {
 	empty      Res
 }
 
+// harmless is a request without a request ID, because repeating it does no harm.
+type harmless struct {
+	namespaced interface{ GetNamespace() string }
+}
+
+func (h harmless) GetNamespace() string              { return h.namespaced.GetNamespace() }
+func (harmless) GetRequestId() *conclavev1.RequestId { return nil }
+
 // endsEmpty reports whether a wait that ended with an error has an empty response instead.
 func (c change[Res]) endsEmpty(err error) bool {
 	return c.allowEmpty && apierror.From(err).Info.GetReason() == conclavev1.ErrorReason_ERROR_REASON_WAIT_TIMEOUT

@@ -21,6 +21,9 @@ const (
 	renewTimeout = 7 * time.Second
 	// renewPause is how long to wait before a renewal is retried.
 	renewPause = 50 * time.Millisecond
+	// routineAfter is the silence after which a stream's next renewals count as routine. etcd's clients send theirs
+	// from a timer, whereas a caller that waits for each response continues at once.
+	routineAfter = 250 * time.Millisecond
 )
 
 // LeaseKeepAlive renews leases on request. Requests that arrive during a renewal are
@@ -39,6 +42,7 @@ func (s leaseServer) LeaseKeepAlive(stream pb.Lease_LeaseKeepAliveServer) error 
 		close(asked)
 	}()
 	var leases []int64
+	var responded time.Time
 	for {
 		if leases, err = nextRenewals(ctx, asked, leases[:0]); err != nil {
 			return s.explain(ctx, err)
@@ -49,7 +53,7 @@ func (s leaseServer) LeaseKeepAlive(stream pb.Lease_LeaseKeepAliveServer) error 
 			}
 			return s.explain(ctx, ctx.Err())
 		}
-		results, err := s.renew(ctx, where, leases)
+		results, err := s.renew(ctx, where, leases, !responded.IsZero() && time.Since(responded) >= routineAfter)
 		if err != nil {
 			return s.explain(ctx, err)
 		}
@@ -66,6 +70,7 @@ func (s leaseServer) LeaseKeepAlive(stream pb.Lease_LeaseKeepAliveServer) error 
 				return err
 			}
 		}
+		responded = time.Now()
 	}
 }
 
@@ -97,7 +102,7 @@ func nextRenewals(ctx context.Context, asked <-chan *pb.LeaseKeepAliveRequest, l
 
 // renew renews leases together. The result of a missing lease is a refusal; other refusals
 // are errors.
-func (s leaseServer) renew(ctx context.Context, where api.Namespace, leases []int64) ([]*logv1.Result, error) {
+func (s leaseServer) renew(ctx context.Context, where api.Namespace, leases []int64, routine bool) ([]*logv1.Result, error) {
 	ctx, cancel := context.WithTimeout(ctx, renewTimeout)
 	defer cancel()
 	results := make([]*logv1.Result, len(leases))
@@ -110,7 +115,7 @@ func (s leaseServer) renew(ctx context.Context, where api.Namespace, leases []in
 		commands := make([]*logv1.Command, len(open))
 		for i, at := range open {
 			commands[i] = &logv1.Command{NamespaceId: where.ID, Body: &logv1.Command_RenewLease{
-				RenewLease: &logv1.RenewLease{LeaseId: leases[at]},
+				RenewLease: &logv1.RenewLease{LeaseId: leases[at], Routine: routine},
 			}}
 		}
 		var again []int

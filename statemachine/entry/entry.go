@@ -17,8 +17,6 @@ import (
 	"fmt"
 	"math"
 
-	"google.golang.org/protobuf/encoding/protowire"
-
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 )
 
@@ -152,24 +150,4 @@ func Internal(command *logv1.Command, floor uint64) *logv1.Command {
 		command.Rights = math.MaxUint64
 	}
 	return command
-}
-
-var (
-	renewLeaseField = new(logv1.Command).ProtoReflect().Descriptor().Fields().ByName("renew_lease").Number()
-	attachField     = new(logv1.RenewLease).ProtoReflect().Descriptor().Fields().ByName("attach").Number()
-)
-
-// IsHeartbeat reports whether an encoded command renews a lease, and attaches no presence stream.
-func IsHeartbeat(encoded []byte) bool {
-	renewal, n := protowire.ConsumeBytes(fieldOf(encoded, renewLeaseField))
-	return n > 0 && fieldOf(renewal, attachField) == nil
-}
-
-// Renewal returns the lease that an encoded command renews. It decodes no other command.
-func Renewal(encoded []byte) (namespace uint32, lease int64, ok bool) {
-	var command logv1.Command
-	if fieldOf(encoded, renewLeaseField) == nil || command.UnmarshalVT(encoded) != nil {
-		return 0, 0, false
-	}
-	return command.GetNamespaceId(), command.GetRenewLease().GetLeaseId(), true
 }

@@ -23,7 +23,7 @@ type Need struct {
 // Needs calls found for each right that an encoded command needs, whatever it will do: those
 // of the operations of both branches of a transaction, too. A command that this program
 // does not know needs what no user has.
-func Needs(command []byte, found func(Need)) { commands.needs(command, found) }
+func Needs(command []byte, found func(Need)) { commands().needs(command, found) }
 
 // NeedsOfQuery calls found for each right that a query needs.
 func NeedsOfQuery(query *queryv1.Query, found func(Need)) {
@@ -33,7 +33,7 @@ func NeedsOfQuery(query *queryv1.Query, found func(Need)) {
 		found(Need{Right: logv1.Right_RIGHT_NOBODY})
 		return
 	}
-	f, asked := (*queries)[body.Number()], q.Get(body).Message()
+	f, asked := (*queries())[body.Number()], q.Get(body).Message()
 	need := Need{Right: f.needs, Thing: f.names.thing}
 	need.Name, need.RangeEnd = f.names.in(asked)
 	found(need)
@@ -61,8 +61,6 @@ func encode(m proto.Message) ([]byte, error) {
 }
 
 var queryBody = new(queryv1.Query).ProtoReflect().Descriptor().Oneofs().ByName("body")
-
-var queries = marked(new(queryv1.Query).ProtoReflect().Descriptor(), map[protoreflect.FullName]*fields{})
 
 // needs finds the needs of a message that is a command or a query. Its body is the one field
 // with a mark.

@@ -26,8 +26,8 @@ type batch struct {
 	// filling. Guarded by Leader.mu until taken is set.
 	commands [][]byte
 	bytes    int
-	// urgent is set once it has a command that is not a plain renewal.
-	urgent bool
+	// urgency is the highest of its commands.
+	urgency entry.Urgency
 	// round is its position in the queue: see fair.go. keepsTurn is set if no batch may pass it.
 	round     uint64
 	keepsTurn bool
@@ -69,7 +69,9 @@ func (b *batch) fits(size int) bool {
 func (b *batch) add(command []byte) Pending {
 	b.commands = append(b.commands, command)
 	b.bytes += len(command)
-	b.urgent = b.urgent || !entry.IsHeartbeat(command)
+	if b.urgency != entry.Urgent {
+		b.urgency = max(b.urgency, entry.UrgencyOf(command))
+	}
 	return Pending{batch: b, slot: len(b.commands) - 1}
 }
 

@@ -6,6 +6,7 @@ import (
 
 	"github.com/conclavehq/conclave/cluster/api"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
+	"github.com/conclavehq/conclave/statemachine/entry"
 )
 
 // Applied delivers the results of a batch. It must be called for each applied batch of the
@@ -41,7 +42,7 @@ func (l *Leader) observeLocked(applied *batch, results []*logv1.Result) {
 	if !applied.since.IsZero() { // else it is a claim
 		l.mu.window.Observe(took)
 	}
-	if l.mu.window.Size(l.config.RoundTrip()) == 1 {
+	if applied.urgency != entry.Routine && l.mu.window.Size(l.config.RoundTrip()) == 1 {
 		back = callers(results)
 	}
 	l.mu.gather.begin(back, l.mu.ops, took, l.gathered)

@@ -44,11 +44,7 @@ func (l *Leader) dequeue() *batch {
 		l.mu.queue = l.mu.queue[1:]
 		l.mu.gather.wanted = 0
 		next.taken = true
-		if !next.urgent {
-			if l.mu.renewed = now; len(next.commands) == 1 && now.Sub(next.opened) >= renewalPause/2 {
-				l.mu.renewedAlone = now
-			}
-		}
+		l.renewalsLeftLocked(next, now)
 		n := countLive(next.commands)
 		l.mu.ops -= n
 		l.mu.bytes -= next.bytes

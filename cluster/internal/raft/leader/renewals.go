@@ -4,6 +4,8 @@ import (
 	"math"
 	"slices"
 	"time"
+
+	"github.com/conclavehq/conclave/statemachine/entry"
 )
 
 // stallAfter is how long a batch must have waited before its renewals are protected. Checking
@@ -17,16 +19,37 @@ const (
 	renewalPause, manyRenewals = stallAfter / 4, 256
 	// After a renewal has waited and stayed alone, none waits for loneRenewals. Its caller may renew many leases in turn.
 	loneRenewals = 4 * renewalPause
+	// Entries with only routine renewals are further apart: by 1/routineShare of the time until the shard's first
+	// lease deadline, up to routinePause. So they wait no longer than others when a deadline is near.
+	routineShare, routinePause = 64, 100 * time.Millisecond
 )
 
 // renewalsWaitLocked reports whether the only queued batch waits for more renewals. Any other command ends the wait.
 func (l *Leader) renewalsWaitLocked(now time.Time) bool {
-	next, wait := l.mu.queue[0], renewalPause-now.Sub(l.mu.renewed)
-	if next.urgent || wait <= 0 || len(next.commands) >= manyRenewals || now.Sub(l.mu.renewedAlone) < loneRenewals {
-		return false
+	next, pause := l.mu.queue[0], time.Duration(0)
+	switch n := len(next.commands); {
+	case next.urgency == entry.Awaited && n < manyRenewals && now.Sub(l.mu.renewedAlone) >= loneRenewals:
+		pause = renewalPause
+	case next.urgency == entry.Routine && n < MaxBatchOps:
+		pause = renewalPause
+		if due, ok := l.config.NextLeaseDue(); ok {
+			pause = min(max(l.clock.timeUntil(due)/routineShare, renewalPause), routinePause)
+		}
 	}
+	wait := pause - now.Sub(l.mu.renewed)
 	l.flushAfterLocked(wait)
-	return true
+	return wait > 0
+}
+
+// renewalsLeftLocked records that a batch has left the queue, if it has only renewals.
+func (l *Leader) renewalsLeftLocked(taken *batch, now time.Time) {
+	if taken.urgency == entry.Urgent {
+		return
+	}
+	l.mu.renewed = now
+	if taken.urgency == entry.Awaited && len(taken.commands) == 1 && now.Sub(taken.opened) >= renewalPause/2 {
+		l.mu.renewedAlone = now
+	}
 }
 
 // protectRenewals keeps a stall of this shard from expiring a lease whose renewal arrived in time

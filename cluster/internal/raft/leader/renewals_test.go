@@ -213,3 +213,52 @@ func TestSerialRenewalsSeldomWait(t *testing.T) {
 		}
 	})
 }
+
+// Promise T6: routine renewals wait longer only while no deadline is near, and no other command waits with them.
+func TestRoutineRenewalsWaitWhileDeadlinesAreFar(t *testing.T) {
+	const start = 8000
+	routine := &logv1.Command{Body: &logv1.Command_RenewLease{RenewLease: &logv1.RenewLease{LeaseId: 7, Routine: true}}}
+	update := func(u *logv1.UpdateInstance) *logv1.Command {
+		return &logv1.Command{Body: &logv1.Command_UpdateInstance{UpdateInstance: u}}
+	}
+	for name, c := range map[string]struct {
+		deadline    time.Duration
+		last        *logv1.Command
+		least, most time.Duration
+	}{
+		"far":             {time.Minute, routine, routinePause, routinePause},
+		"nearer":          {3200 * time.Millisecond, routine, 49 * time.Millisecond, 50 * time.Millisecond},
+		"near":            {300 * time.Millisecond, routine, renewalPause, renewalPause},
+		"another renewal": {time.Minute, &logv1.Command{Body: &logv1.Command_RenewLease{RenewLease: &logv1.RenewLease{LeaseId: 7}}}, renewalPause, renewalPause},
+		"a poll":          {time.Minute, update(&logv1.UpdateInstance{LeaseId: 7}), routinePause, routinePause},
+		"a new weight":    {time.Minute, update(&logv1.UpdateInstance{LeaseId: 7, Weight: new(uint32)}), time.Millisecond, time.Millisecond},
+		"a put":           {time.Minute, &logv1.Command{Body: &logv1.Command_Put{Put: &logv1.Put{}}}, time.Millisecond, time.Millisecond},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				s := &shard{fakeLog: fakeLog{t: t, proposed: make(chan entry.Entry, 10)}}
+				s.Leader = New(s, s, Config{MaxOps: 10, MaxBytes: 4 << 20, NextLeaseDue: s.NextDue})
+				s.logged.Store(start)
+				s.due.Store(start + c.deadline.Milliseconds())
+				s.clock.start(start)
+				s.mu.accepting, s.mu.serving = true, true
+				submit := func(command *logv1.Command) {
+					if _, err := s.Submit(nil, [][]byte{s.encodeCommand(command)}, nil); err != nil {
+						t.Fatal(err)
+					}
+				}
+				began := time.Now()
+				submit(routine)
+				s.apply(<-s.proposed)
+				submit(routine)
+				<-time.After(time.Millisecond)
+				submit(c.last)
+				e := <-s.proposed
+				if after := time.Since(began); len(e.Commands) != 2 || after < c.least || after > c.most {
+					t.Errorf("an entry with %d commands after %v, want 2 after %v to %v", len(e.Commands), after, c.least, c.most)
+				}
+				s.apply(e)
+			})
+		})
+	}
+}

@@ -36,13 +36,13 @@ func (r *Router) ProposeAll(ctx context.Context, shard uint64, cmds []*logv1.Com
 	defer cancel()
 	r.proposals.Pending.Add(int64(len(cmds)))
 	all := round{router: r, shard: shard, decided: decided}
-	size := 0
+	size, awaited := 0, false
 	for _, cmd := range cmds {
 		if id := cmd.GetNamespaceId(); id > api.DefaultNamespaceID {
 			cmd.FirstRevision = r.catalog.NamespaceByID(id).GetFirstRevision()
 		}
 		r.keepHistory(cmd)
-		r.fitCheckError(cmd)
+		r.dropHints(cmd)
 		r.gate.FitFormat(cmd)
 		r.fitPause(cmd)
 		size += cmd.SizeVT()
@@ -63,12 +63,15 @@ func (r *Router) ProposeAll(ctx context.Context, shard uint64, cmds []*logv1.Com
 			all.over = append(all.over, api.Outcome{Index: i, Err: err})
 			continue
 		}
+		awaited = awaited || entry.UrgencyOf(command) != entry.Routine
 		all.open = append(all.open, submission{index: i, command: command, repeatable: cmd.GetRequestId() != nil})
 	}
 	all.deliver()
 	began := time.Now()
 	all.run(ctx)
-	r.proposals.Latency.Observe(time.Since(began))
+	if awaited { // routine commands wait on purpose
+		r.proposals.Latency.Observe(time.Since(began))
+	}
 }
 
 // keepHistory exempts the namespace that a command creates from the default retention, if this node has none.
@@ -81,13 +84,16 @@ func (r *Router) keepHistory(cmd *logv1.Command) {
 	}
 }
 
-// checkErrorFormat is the command format from which an instance stores the error of its health check.
-const checkErrorFormat = 18
+// hintFormat is the first command format with the error of a health check, and with routine renewals.
+const hintFormat = 18
 
-// fitCheckError removes that error while some node does not know it, so that the status still changes.
-func (r *Router) fitCheckError(cmd *logv1.Command) {
-	if update := cmd.GetUpdateInstance(); update.GetCheckError() != "" && r.catalog.Format() < checkErrorFormat {
+// dropHints removes those fields while some node does not know them, because their commands also work without.
+func (r *Router) dropHints(cmd *logv1.Command) {
+	if update := cmd.GetUpdateInstance(); update.GetCheckError() != "" && r.catalog.Format() < hintFormat {
 		update.CheckError = ""
+	}
+	if renewal := cmd.GetRenewLease(); renewal.GetRoutine() && r.catalog.Format() < hintFormat {
+		renewal.Routine = false
 	}
 }
 

@@ -562,7 +562,9 @@ type RenewLeaseRequest struct {
 	Namespace string                 `protobuf:"bytes,1,opt,name=namespace,proto3" json:"namespace,omitempty"`
 	LeaseId   int64                  `protobuf:"varint,2,opt,name=lease_id,json=leaseId,proto3" json:"lease_id,omitempty"`
 	// The grants that the caller believes the session holds; at most 1000.
-	Check         []*Grant `protobuf:"bytes,3,rep,name=check,proto3" json:"check,omitempty"`
+	Check []*Grant `protobuf:"bytes,3,rep,name=check,proto3" json:"check,omitempty"`
+	// No caller waits for the response, so the renewal may wait up to 100 ms to share a commit with others.
+	Routine       bool `protobuf:"varint,4,opt,name=routine,proto3" json:"routine,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -616,6 +618,13 @@ func (x *RenewLeaseRequest) GetCheck() []*Grant {
 		return x.Check
 	}
 	return nil
+}
+
+func (x *RenewLeaseRequest) GetRoutine() bool {
+	if x != nil {
+		return x.Routine
+	}
+	return false
 }
 
 type RenewLeaseResponse struct {
@@ -1430,11 +1439,12 @@ const file_conclave_v1_lease_proto_rawDesc = "" +
 	"\x06reason\x18\x04 \x01(\tR\x06reason\"M\n" +
 	"\x13RevokeLeaseResponse\x12\x1a\n" +
 	"\brevision\x18\x01 \x01(\x03R\brevision\x12\x1a\n" +
-	"\breleased\x18\x02 \x01(\x03R\breleased\"v\n" +
+	"\breleased\x18\x02 \x01(\x03R\breleased\"\x90\x01\n" +
 	"\x11RenewLeaseRequest\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x19\n" +
 	"\blease_id\x18\x02 \x01(\x03R\aleaseId\x12(\n" +
-	"\x05check\x18\x03 \x03(\v2\x12.conclave.v1.GrantR\x05check\"\xd3\x01\n" +
+	"\x05check\x18\x03 \x03(\v2\x12.conclave.v1.GrantR\x05check\x12\x18\n" +
+	"\aroutine\x18\x04 \x01(\bR\aroutine\"\xd3\x01\n" +
 	"\x12RenewLeaseResponse\x12+\n" +
 	"\x03ttl\x18\x01 \x01(\v2\x19.google.protobuf.DurationR\x03ttl\x12\x1d\n" +
 	"\n" +

@@ -539,6 +539,16 @@ func (m *RenewLeaseRequest) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.Routine {
+		i--
+		if m.Routine {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x20
+	}
 	if len(m.Check) > 0 {
 		for iNdEx := len(m.Check) - 1; iNdEx >= 0; iNdEx-- {
 			size, err := m.Check[iNdEx].MarshalToSizedBufferVT(dAtA[:i])
@@ -1488,6 +1498,9 @@ func (m *RenewLeaseRequest) SizeVT() (n int) {
 			l = e.SizeVT()
 			n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
 		}
+	}
+	if m.Routine {
+		n += 2
 	}
 	n += len(m.unknownFields)
 	return n
@@ -2543,6 +2556,15 @@ func (m *RenewLeaseRequest) UnmarshalVT(dAtA []byte) error {
 				return err
 			}
 			iNdEx = postIndex
+		case 4:
+			var v int
+			value, next, bad := decode.Varint(dAtA, iNdEx, wire)
+			if bad != nil {
+				return bad
+			}
+			iNdEx = next
+			v = int(value)
+			m.Routine = bool(v != 0)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

@@ -240,7 +240,9 @@ type RenewLease struct {
 	// Attaches a presence stream. Only such a renewal extends a session that is disconnected.
 	Attach *PresenceStream `protobuf:"bytes,2,opt,name=attach,proto3" json:"attach,omitempty"`
 	// With attach: how long the session outlasts its last stream.
-	GraceMs       int64 `protobuf:"varint,3,opt,name=grace_ms,json=graceMs,proto3" json:"grace_ms,omitempty"`
+	GraceMs int64 `protobuf:"varint,3,opt,name=grace_ms,json=graceMs,proto3" json:"grace_ms,omitempty"`
+	// The leader may delay it longer than other renewals. Apply ignores this.
+	Routine       bool `protobuf:"varint,4,opt,name=routine,proto3" json:"routine,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -294,6 +296,13 @@ func (x *RenewLease) GetGraceMs() int64 {
 		return x.GraceMs
 	}
 	return 0
+}
+
+func (x *RenewLease) GetRoutine() bool {
+	if x != nil {
+		return x.Routine
+	}
+	return false
 }
 
 type RenewLeaseResult struct {
@@ -851,7 +860,7 @@ var File_conclave_log_v1_lease_proto protoreflect.FileDescriptor
 
 const file_conclave_log_v1_lease_proto_rawDesc = "" +
 	"\n" +
-	"\x1bconclave/log/v1/lease.proto\x12\x0fconclave.log.v1\x1a\x1bconclave/log/v1/types.proto\"i\n" +
+	"\x1bconclave/log/v1/lease.proto\x12\x0fconclave.log.v1\x1a\x1bconclave/log/v1/marks.proto\x1a\x1bconclave/log/v1/types.proto\"i\n" +
 	"\n" +
 	"GrantLease\x12\x19\n" +
 	"\blease_id\x18\x01 \x01(\x03R\aleaseId\x12\x15\n" +
@@ -864,12 +873,13 @@ const file_conclave_log_v1_lease_proto_rawDesc = "" +
 	"\blease_id\x18\x01 \x01(\x03R\aleaseId\x12\x16\n" +
 	"\x06reason\x18\x02 \x01(\tR\x06reason\"/\n" +
 	"\x11RevokeLeaseResult\x12\x1a\n" +
-	"\breleased\x18\x01 \x01(\x03R\breleased\"{\n" +
+	"\breleased\x18\x01 \x01(\x03R\breleased\"\x9f\x01\n" +
 	"\n" +
 	"RenewLease\x12\x19\n" +
 	"\blease_id\x18\x01 \x01(\x03R\aleaseId\x127\n" +
 	"\x06attach\x18\x02 \x01(\v2\x1f.conclave.log.v1.PresenceStreamR\x06attach\x12\x19\n" +
-	"\bgrace_ms\x18\x03 \x01(\x03R\agraceMs\"M\n" +
+	"\bgrace_ms\x18\x03 \x01(\x03R\agraceMs\x12\"\n" +
+	"\aroutine\x18\x04 \x01(\bB\b\xaa\xf4\xbc\x8e\f\x02\b\x12R\aroutine\"M\n" +
 	"\x10RenewLeaseResult\x12\x15\n" +
 	"\x06ttl_ms\x18\x01 \x01(\x03R\x05ttlMs\x12\"\n" +
 	"\fdisconnected\x18\x02 \x01(\bR\fdisconnected\"|\n" +
@@ -952,6 +962,7 @@ func file_conclave_log_v1_lease_proto_init() {
 	if File_conclave_log_v1_lease_proto != nil {
 		return
 	}
+	file_conclave_log_v1_marks_proto_init()
 	file_conclave_log_v1_types_proto_init()
 	type x struct{}
 	out := protoimpl.TypeBuilder{

@@ -101,6 +101,7 @@ func (m *RenewLease) CloneVT() *RenewLease {
 	r.LeaseId = m.LeaseId
 	r.Attach = m.Attach.CloneVT()
 	r.GraceMs = m.GraceMs
+	r.Routine = m.Routine
 	if len(m.unknownFields) > 0 {
 		r.unknownFields = make([]byte, len(m.unknownFields))
 		copy(r.unknownFields, m.unknownFields)
@@ -513,6 +514,16 @@ func (m *RenewLease) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 	if m.unknownFields != nil {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
+	}
+	if m.Routine {
+		i--
+		if m.Routine {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x20
 	}
 	if m.GraceMs != 0 {
 		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.GraceMs))
@@ -1136,6 +1147,9 @@ func (m *RenewLease) SizeVT() (n int) {
 	if m.GraceMs != 0 {
 		n += 1 + protohelpers.SizeOfVarint(uint64(m.GraceMs))
 	}
+	if m.Routine {
+		n += 2
+	}
 	n += len(m.unknownFields)
 	return n
 }
@@ -1648,6 +1662,15 @@ func (m *RenewLease) UnmarshalVT(dAtA []byte) error {
 			}
 			iNdEx = next
 			m.GraceMs = int64(value)
+		case 4:
+			var v int
+			value, next, bad := decode.Varint(dAtA, iNdEx, wire)
+			if bad != nil {
+				return bad
+			}
+			iNdEx = next
+			v = int(value)
+			m.Routine = bool(v != 0)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
@@ -2775,6 +2798,15 @@ func (m *RenewLease) UnmarshalVTUnsafe(dAtA []byte) error {
 			}
 			iNdEx = next
 			m.GraceMs = int64(value)
+		case 4:
+			var v int
+			value, next, bad := decode.Varint(dAtA, iNdEx, wire)
+			if bad != nil {
+				return bad
+			}
+			iNdEx = next
+			v = int(value)
+			m.Routine = bool(v != 0)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

@@ -5375,10 +5375,13 @@ public final class Wire {
     public RenewLeaseRequest leaseId(long v) { leaseId = v; return this; }
     public List<Grant> check = List.of();
     public RenewLeaseRequest check(List<Grant> v) { check = v; return this; }
+    public boolean routine = false;
+    public RenewLeaseRequest routine(boolean v) { routine = v; return this; }
     void writeFields(JsonGenerator g) throws IOException {
       if (!namespace.isEmpty()) { g.writeFieldName("namespace"); g.writeString(namespace); }
       if (leaseId != 0) { g.writeFieldName("leaseId"); Json.writeLong(g, leaseId); }
       if (!check.isEmpty()) { g.writeFieldName("check"); g.writeStartArray(); for (var v : check) v.write(g); g.writeEndArray(); }
+      if (routine != false) { g.writeFieldName("routine"); g.writeBoolean(routine); }
     }
     public static RenewLeaseRequest read(JsonParser p) throws IOException {
       var m = new RenewLeaseRequest();
@@ -5387,6 +5390,7 @@ public final class Wire {
           case "namespace" -> m.namespace = Json.readString(p);
           case "leaseId" -> m.leaseId = Json.readLong(p);
           case "check" -> { m.check = new ArrayList<>(); for (Json.beginArray(p); Json.nextItem(p); ) m.check.add(Grant.read(p)); }
+          case "routine" -> m.routine = p.getBooleanValue();
           default -> p.skipChildren();
         }
       }
