@@ -27,7 +27,7 @@ type holder struct {
 
 func newSession(t testing.TB) *conclave.Session {
 	t.Helper()
-	client := sharedCluster(t).Client(t, profile.ClientPort, profile.Lock, profile.Campaign)
+	client := sharedCluster(t).Client(t, profile.ClientPort, profile.Lock, profile.Campaign, profile.JoinPartitions)
 	session, err := client.NewSession(t.Context(), conclave.WithTTL(longTTL))
 	testkit.Must(t, err)
 	t.Cleanup(func() { testkit.Must(t, session.Close(context.Background())) })
