@@ -34,6 +34,20 @@ test("an election says why its leader changed, and a search finds it afterwards"
   await page.sees("Session closed", ".records");
 });
 
+test("the table says when each record ended, also a status", async (t) => {
+  const [ns, page] = [await newNamespace(), await open(t)];
+  const instance = { service: "web", id: "w1" };
+  await ns.api("Registry/RegisterInstance", { instance: { ...instance, address: "10.0.0.7:80", leaseId: await ns.session("first") } });
+  await ns.api("Registry/UpdateInstance", { ...instance, status: "INSTANCE_STATUS_DRAINING" });
+  await ns.api("Registry/DeregisterInstance", instance);
+  await page.visit(`${ns.name}/services/web?span=1m`);
+  await page.sees("Became draining", ".records");
+  assert.equal(await page.locator(".records th:nth-child(2)").textContent(), "Ended");
+  const ends = await page.locator(".records td:nth-child(2)").allTextContents();
+  assert.deepEqual(ends.map((text) => /\d:\d\d.* after /.test(text)), [true, true], ends.join());
+  await check(page, "history of a service");
+});
+
 test("a paused lane is visible at its queue, and a dialog does not end a newer pause", async (t) => {
   const [ns, page] = [await newNamespace(), await open(t, { failures: /40\d/ })];
   await ns.api("Queue/Enqueue", { queue: "q", lane: "later", delay: "3600s" });

@@ -32,12 +32,14 @@ function spanOf({ type, time, holder }: HistoryRecord): Span {
   return [began, type === HistoryRecord_Type.CURRENT ? Math.max(began, now.value) : millis(time)];
 }
 
-/** Returns the span of a record's bar. A status lasts until the next status or the end of its instance. */
-function barOf(record: HistoryRecord, all: HistoryRecord[]): Span {
-  if (record.type !== HistoryRecord_Type.STATUS) return spanOf(record);
-  const next = all.slice(0, all.indexOf(record)).findLast(({ type, instanceId }) => type !== HistoryRecord_Type.CURRENT && instanceId === record.instanceId);
-  return [millis(record.time), next ? millis(next.time) : now.value];
+/** Returns when a record ended, or 0 if that is not on record. A status lasts until the next status or the end of its instance. */
+function endOf(record: HistoryRecord, all: HistoryRecord[]): number {
+  if (record.type !== HistoryRecord_Type.STATUS) return record.type === HistoryRecord_Type.CURRENT ? 0 : millis(record.time);
+  const newer = all.slice(0, Math.max(0, all.indexOf(record)));
+  return millis(newer.findLast(({ type, instanceId }) => type !== HistoryRecord_Type.CURRENT && instanceId === record.instanceId)?.time);
 }
+
+const barOf = (record: HistoryRecord, all: HistoryRecord[]): Span => [spanOf(record)[0], endOf(record, all) || now.value];
 
 function toneOf({ type, lost, totals, cause }: HistoryRecord): Tone {
   if (lost || totals?.lost) return "red";
@@ -56,7 +58,7 @@ function partOf({ instanceId, partitions, slot }: HistoryRecord): string {
 function causeOf({ type, cause, reason, user, actor, totals }: HistoryRecord): string {
   if (type === HistoryRecord_Type.CURRENT) return "Has not ended";
   if (totals) return `Summary of ${plural(totals.count, "record")}, ${totals.lost} lost`;
-  const by = reason && (user || actor) ? ` by ${user || actor}` : "";
+  const by = user || actor ? ` by ${user || actor}` : "";
   return `${type === HistoryRecord_Type.STATUS ? `Became ${cause}` : capitalize(cause)}${by}${reason && `: ${reason}`}`;
 }
 
@@ -111,15 +113,18 @@ function Chart({ records, unknown, shown: [from, to], at }: { records: HistoryRe
   );
 }
 
-function columns(withParts: boolean): Column<HistoryRecord>[] {
-  const ended = ({ type }: HistoryRecord): boolean => type === HistoryRecord_Type.ENDED || type === HistoryRecord_Type.SUMMARY;
+function columns(all: HistoryRecord[]): Column<HistoryRecord>[] {
+  const ended = (record: HistoryRecord): JSX.Element => {
+    const [began, end] = [spanOf(record)[0], endOf(record, all)];
+    return end ? <>{clock(end)} <small>after {duration(end - began)}</small></> : <small>since {clock(began)}</small>;
+  };
   const details = ({ holder, holderUser, address }: HistoryRecord): string =>
     [address, holder?.host, holder?.pid && `PID ${holder.pid}`, holder?.purpose, holderUser && `user ${holderUser}`].filter(Boolean).join(" · ");
   const part: Column<HistoryRecord> = { title: "Part", class: "wrap", cell: (r) => <Text of={partOf(r)} /> };
   return [
     { title: "Began", class: "soft wide", cell: (r) => clock(spanOf(r)[0]) },
-    { title: "Ended", class: "wrap soft", cell: (r) => (ended(r) ? <>{clock(millis(r.time))} <small>after {duration(spanOf(r)[1] - spanOf(r)[0])}</small></> : <small>since {clock(spanOf(r)[0])}</small>) },
-    ...(withParts ? [part] : []),
+    { title: "Ended", class: "wrap soft", cell: ended },
+    ...(all.some(partOf) ? [part] : []),
     { title: "Holder", class: "wrap", cell: (r) => <><Text of={holderOf(r)} /> <small class="wide"><Text of={details(r)} /></small></> },
     { title: "Token", class: "number soft wide", cell: (r) => (r.token ? String(r.token) : dash) },
     { title: "Waited", class: "number soft wide", cell: (r) => (millis(r.waited ?? r.totals?.waited) ? duration(millis(r.waited ?? r.totals?.waited)) : dash) },
@@ -192,7 +197,7 @@ export function Timeline({ kind }: { kind: ResourceKind }): JSX.Element {
           )}
           <div class="records">
             <Table
-              columns={columns(data.records.some(partOf))}
+              columns={columns(data.records)}
               rows={data.records}
               id={(r) => `${r.type === HistoryRecord_Type.STATUS && r.cause} ${spanOf(r)[0]} ${r.token} ${partOf(r)}`}
               chosen={holdsAt}
