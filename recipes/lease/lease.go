@@ -81,9 +81,13 @@ func RevokeLease(tx core.Tx, cmd *logv1.RevokeLease) (*logv1.RevokeLeaseResult, 
 	if refusal := core.CheckOwner(tx, cmd.GetLeaseId(), tx.Caller().Sessions); refusal != nil {
 		return nil, refusal
 	}
+	reason := cmd.GetReason() // only events have it
+	if reason == "" && tx.Caller().Sessions && core.CheckOwner(tx, cmd.GetLeaseId(), false) != nil {
+		reason = "revoked by another user"
+	}
 	tx.Delete(core.LeaseTimerKey(tx, term.Deadline, cmd.GetLeaseId()))
 	released := core.EndLease(tx, cmd.GetLeaseId(), core.LeaseEnd{
-		Event: "revoked", Session: core.CauseClosed, Reason: cmd.GetReason(), Clean: true,
+		Event: "revoked", Session: core.CauseClosed, Reason: reason, Clean: true,
 	})
 	return &logv1.RevokeLeaseResult{Released: released}, nil
 }

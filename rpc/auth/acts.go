@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/conclavehq/conclave/cluster/api"
+	"github.com/conclavehq/conclave/internal/api/leases"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	"github.com/conclavehq/conclave/statemachine/entry"
 )
@@ -47,8 +48,8 @@ func act(cmd *logv1.Command) string {
 			return fmt.Sprintf("bury job %d of queue %q: %s", body.BuryJob.GetJobId(), body.BuryJob.GetQueue(), body.BuryJob.GetReason())
 		}
 	case *logv1.Command_RevokeLease:
-		// Owners close their sessions all the time, and the SDK says so.
-		if reason := body.RevokeLease.GetReason(); reason != "" && reason != "closed by its owner" {
+		// Owners close their sessions all the time.
+		if reason := body.RevokeLease.GetReason(); leases.Revoked(reason) {
 			return fmt.Sprintf("end session %d: %s", body.RevokeLease.GetLeaseId(), reason)
 		}
 	case *logv1.Command_BreakMembership:

@@ -6,6 +6,7 @@ import (
 	"hash/crc32"
 	"slices"
 
+	"github.com/conclavehq/conclave/internal/api/leases"
 	"github.com/conclavehq/conclave/internal/text/match"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
@@ -49,18 +50,18 @@ func (r *record) each(events []*queryv1.Event, visit func(*record)) {
 				reasons = LeaseReasons(events)
 			}
 			r.Reason = reasons[r.LeaseId]
-			r.Lost = r.Reason != "" // a client closes its own session without a reason
+			r.Lost = r.Reason != ""
 		}
 		r.Reason, r.Actor = short(r.Reason), short(r.Actor)
 		visit(r)
 	}
 }
 
-// LeaseReasons returns why the leases of some events have ended, for those that had a reason.
+// LeaseReasons returns why the leases of some events have ended, except for those that their owners have closed.
 func LeaseReasons(events []*queryv1.Event) map[int64]string {
 	reasons := make(map[int64]string)
 	for _, event := range events {
-		if lease := event.GetLease(); lease.GetReason() != "" {
+		if lease := event.GetLease(); leases.Revoked(lease.GetReason()) {
 			reasons[lease.GetLeaseId()] = lease.GetReason()
 		}
 	}
