@@ -15,7 +15,7 @@ import (
 // own sessions.
 type Caller struct {
 	User uint64 // 0: without users, or the cluster itself
-	// Name is the user's name, in commands that take a grant from its holder.
+	// Name is the user's name, in the commands that have a Command.user_name.
 	Name string
 	// Others allows to act on what others hold, Sessions to use their sessions.
 	Others, Sessions bool

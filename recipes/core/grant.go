@@ -7,7 +7,10 @@ const CauseChanged = "changed"
 
 // EmitLost notifies a session that it has lost a grant.
 func EmitLost(tx Tx, lost *queryv1.LostEvent) {
-	if lost.GetCause() != CauseChanged { // a side effect on the other members
+	switch lost.GetCause() {
+	case CauseChanged: // a side effect on the other members
+	case CauseExpired, CauseClosed: // the caller may only have asked for what an ended session has left
+	default:
 		lost.User = tx.Caller().Name
 	}
 	tx.Emit(&queryv1.Event{Body: &queryv1.Event_Lost{Lost: lost}})

@@ -33,7 +33,7 @@ func emitStatus(tx core.Tx, service, id string, rec *storagev1.InstanceRecord, a
 	record := instanceRecord(service, id, rec)
 	record.Type, record.Cause = logv1.HistoryRecord_TYPE_STATUS, strings.ToLower(strings.TrimPrefix(rec.GetStatus().String(), "INSTANCE_STATUS_"))
 	if record.Reason = rec.GetCheckError(); admin {
-		record.Reason, record.User = byAdministrator, tx.Caller().Name
+		byAdministrator(tx, record)
 	}
 	core.EmitRecord(tx, record)
 }
@@ -42,9 +42,15 @@ func emitStatus(tx core.Tx, service, id string, rec *storagev1.InstanceRecord, a
 func emitEnd(tx core.Tx, service, id string, rec *storagev1.InstanceRecord, cause, reason string, admin bool) {
 	record := instanceRecord(service, id, rec)
 	if record.Reason = reason; admin {
-		record.Reason, record.User, record.Lost = byAdministrator, tx.Caller().Name, true
+		record.Lost = true
+		byAdministrator(tx, record)
 	}
 	core.EmitEnd(tx, record, cause)
 }
 
-const byAdministrator = "by an administrator"
+// byAdministrator attributes a record to the caller, who has no name without authentication.
+func byAdministrator(tx core.Tx, record *logv1.HistoryRecord) {
+	if record.Reason, record.User = "", tx.Caller().Name; record.User == "" {
+		record.Reason = "by an administrator"
+	}
+}

@@ -3,6 +3,7 @@ package test
 import (
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"testing"
 
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
@@ -103,6 +104,42 @@ func TestEveryEndIsRecorded(t *testing.T) {
 	} {
 		if !causes["THING_"+cause] {
 			t.Errorf("no record has the cause %s", cause)
+		}
+	}
+}
+
+// A session that is released in steps loses a lock at once to a request, whose user has not ended it.
+func TestARequestIsNotBlamedForAnEndedSession(t *testing.T) {
+	state := model.New()
+	apply := func(cmd *logv1.Command) []*queryv1.Event {
+		cmd.NamespaceId = uint32(walkNamespace)
+		_, events := state.Apply(cmd, 1, 1)
+		return events
+	}
+	acquire := func(lease int64, n int, user string) []*queryv1.Event {
+		return apply(&logv1.Command{UserName: user, Body: &logv1.Command_AcquireMutex{AcquireMutex: &logv1.AcquireMutex{Name: fmt.Sprint(1000 + n), LeaseId: lease}}})
+	}
+	for lease := range int64(2) {
+		apply(&logv1.Command{Body: &logv1.Command_GrantLease{GrantLease: &logv1.GrantLease{LeaseId: 1 + lease, TtlMs: 8000}}})
+	}
+	for n := range 1500 {
+		acquire(1, n, "former")
+	}
+	apply(&logv1.Command{Body: &logv1.Command_RevokeLease{RevokeLease: &logv1.RevokeLease{LeaseId: 1}}})
+	events := acquire(2, 1499, "next")
+	if i := slices.IndexFunc(events, func(e *queryv1.Event) bool { return e.GetLost() != nil }); i < 0 || events[i].GetLost().GetUser() != "" {
+		t.Errorf("want a loss without a user, got %v", events)
+	}
+}
+
+// Clients close their own sessions without a reason, so another user's revocation gets one.
+func TestARevocationByAnotherUserHasAReason(t *testing.T) {
+	for user, want := range map[uint64]string{1: "", 2: "revoked by another user"} {
+		state, namespace := model.New(), uint32(walkNamespace)
+		state.Apply(&logv1.Command{NamespaceId: namespace, User: 1, Body: &logv1.Command_GrantLease{GrantLease: &logv1.GrantLease{LeaseId: 7, TtlMs: 8000}}}, 1, 1)
+		_, events := state.Apply(&logv1.Command{NamespaceId: namespace, User: user, Sessions: true, Body: &logv1.Command_RevokeLease{RevokeLease: &logv1.RevokeLease{LeaseId: 7}}}, 2, 2)
+		if len(events) != 1 || events[0].GetLease().GetReason() != want {
+			t.Errorf("user %d: want the reason %q, got %v", user, want, events)
 		}
 	}
 }

@@ -9,9 +9,17 @@ import (
 // A session reads its own grants without the read permission. This file limits what else such
 // a read reveals, and names the commands whose user a holder gets to see.
 
-// takesGrant reports whether a command is an administrator's way to end the grant of a holder.
-func takesGrant(cmd *logv1.Command) bool {
+// namesUser reports whether a command asks for something that the history records, or is an administrator's way
+// to end a grant or to change an instance.
+func namesUser(cmd *logv1.Command) bool {
 	switch body := cmd.GetBody().(type) {
+	case *logv1.Command_AcquireMutex, *logv1.Command_AcquireLocks, *logv1.Command_Campaign,
+		*logv1.Command_RegisterInstance, *logv1.Command_JoinGroup:
+		return true
+	case *logv1.Command_UpdateInstance:
+		return body.UpdateInstance.GetLeaseId() == 0
+	case *logv1.Command_DeregisterInstance:
+		return body.DeregisterInstance.GetLeaseId() == 0
 	case *logv1.Command_BreakMutex, *logv1.Command_HandOver, *logv1.Command_BreakBarrier,
 		*logv1.Command_BreakMembership, *logv1.Command_CancelJob, *logv1.Command_CancelJobs,
 		*logv1.Command_PurgeQueue, *logv1.Command_DeleteQueue:

@@ -237,7 +237,7 @@ func (g *Guard) stamp(ctx context.Context, cmd *logv1.Command) (by *user, refusa
 	if by == theNode && cmd.GetDetachStream() != nil { // another user's revocation must not delay a takeover
 		cmd.Rights = math.MaxUint64
 	}
-	if takesGrant(cmd) {
+	if namesUser(cmd) {
 		cmd.UserName = by.GetName()
 	}
 	if !by.administers {

@@ -34,7 +34,7 @@ func cause(r *logv1.HistoryRecord) string {
 	if r.GetReason() == leases.Disconnected {
 		return text + ", because it was disconnected"
 	}
-	if by := cmp.Or(r.GetUser(), r.GetActor()); by != "" && r.GetReason() != "" {
+	if by := cmp.Or(r.GetUser(), r.GetActor()); by != "" {
 		text += " by " + by
 	}
 	if r.GetReason() != "" {

@@ -141,7 +141,7 @@ func cause(r conclave.HistoryRecord) string {
 	case "status":
 		text = "became " + text
 	}
-	if by := cmp.Or(r.User, r.Actor); by != "" && r.Reason != "" {
+	if by := cmp.Or(r.User, r.Actor); by != "" {
 		text += " by " + by
 	}
 	if r.Reason != "" {
