@@ -12,6 +12,7 @@ import (
 	"os"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -66,8 +67,9 @@ type Conn struct {
 	// read and write are when the deadlines were set.
 	read, write time.Time
 	// data is what has arrived of a message of size bytes; size is 0 between messages.
-	data []byte
-	size int
+	data  []byte
+	size  int
+	reads atomic.Uint64
 	// unsent is the error of a failed send, after which part of a message may be sent.
 	unsent error
 }
@@ -163,8 +165,8 @@ func (c *Conn) ReceiveBefore(ctx context.Context, until time.Time, m Message) er
 // Interrupt ends a ReceiveBefore whose context is done.
 func (c *Conn) Interrupt() { _ = c.conn.SetReadDeadline(time.Unix(1, 0)) }
 
-// Begun reports whether a part of the next message has arrived.
-func (c *Conn) Begun() bool { return c.size > 0 || c.in.Buffered() > 0 }
+// Reads returns a count that grows when a message or a part of one arrives. It is safe for concurrent use.
+func (c *Conn) Reads() uint64 { return c.reads.Load() }
 
 // receive reads a message; extend is called before each piece.
 func (c *Conn) receive(m Message, extend func() error) error {
@@ -194,6 +196,7 @@ func (c *Conn) receive(m Message, extend func() error) error {
 			}
 		}
 		_, _ = c.in.Discard(headBytes)
+		c.reads.Add(1)
 		// The buffer grows with the data that arrives, not with the length that was sent.
 		c.size, c.data = int(size), make([]byte, 0, min(size, pieceBytes))
 	}
@@ -207,6 +210,7 @@ func (c *Conn) receive(m Message, extend func() error) error {
 		more := min(c.size-have, pieceBytes-have%pieceBytes)
 		c.data = slices.Grow(c.data, more)
 		n, err := c.in.Read(c.data[have : have+more])
+		c.reads.Add(uint64(n))
 		if c.data = c.data[:have+n]; c.Meter != nil {
 			c.Meter.Received(n)
 		}

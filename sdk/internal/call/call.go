@@ -100,11 +100,12 @@ func Wait[Req, Res procedures.Message](ctx context.Context, a *Attempts, m proce
 }
 
 // RenewOnce makes one attempt to renew a lease.
-func (c *Client) RenewOnce(ctx context.Context, at *Node, id int64, check []*conclavev1.Grant) (*conclavev1.RenewLeaseResponse, error) {
+func (c *Client) RenewOnce(ctx context.Context, at *Node, id int64, check []*conclavev1.Grant, routine bool) (*conclavev1.RenewLeaseResponse, error) {
 	res, err := CallNode(ctx, c, at, at.Renewals, Reattach, procedures.RenewLease, false, &conclavev1.RenewLeaseRequest{
 		Namespace: c.NamespaceAddress(),
 		LeaseId:   id,
 		Check:     check,
+		Routine:   routine,
 	})
 	if err != nil {
 		e := fault.From(err)

@@ -58,6 +58,14 @@ func (e *Endpoints) configured() *Node {
 	return e.Nodes[e.Current.Load()]
 }
 
+// After returns the node to try beside one that has not responded yet. It may be the same.
+func (e *Endpoints) After(slow *Node) *Node {
+	if slow.hinted {
+		return e.configured()
+	}
+	return e.Nodes[(slices.Index(e.Nodes, slow)+1)%len(e.Nodes)]
+}
+
 // alone reports whether there is no node to fail over to.
 func (e *Endpoints) alone() bool { return len(e.Nodes) == 1 && e.direct.Load() == nil }
 

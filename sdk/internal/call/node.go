@@ -13,9 +13,9 @@ import (
 
 // Node is one endpoint.
 //
-// Unary calls share three pipelines on separate connections, so that no kind queues
-// behind another: calls that are answered at once, waits, and the renewals of sessions
-// and claims. The loss streams of sessions, whose messages are small and rare, share the
+// Unary calls share two pipelines on separate connections: one for the application's calls
+// and waits, and one for the renewals of sessions and claims, which queue behind no
+// others. The loss streams of sessions, whose messages are small and rare, share the
 // last. Watches of keys share a stream. It and all other streams use one HTTP/2
 // connection: thousands of them need few sockets, and pings find a dead peer.
 //
@@ -38,8 +38,8 @@ type Node struct {
 	// nanoseconds; 0 if none did.
 	silent atomic.Int64
 
-	// reconnects counts how often all connections have been replaced.
-	reconnects atomic.Int64
+	// These count how often all connections have been replaced, and how often only those for renewals.
+	reconnects, renewalReconnects atomic.Int64
 
 	mu     sync.Mutex // protects tenant and evict
 	tenant context.Context
@@ -73,7 +73,7 @@ func (c *Client) node(url string) *Node {
 		}
 	}
 	n.Quick, n.Renewals = c.Connections.Quick(address, led), c.Connections.Renewals(address)
-	n.Long = &Streams{c.Connections.Long(address), c.newWatches(c.Connections, address, led), n.Renewals}
+	n.Long = &Streams{c.Connections.Long(address, n.Quick), c.newWatches(c.Connections, address, led), n.Renewals}
 	return n
 }
 
@@ -117,6 +117,16 @@ func (n *Node) Reconnector() func() {
 		n.Long.Reconnect()
 		n.evictAll()
 		n.Long.Watches.Reconnect()
+	}
+}
+
+// RenewalsReconnector is like Reconnector, but replaces only the connections for renewals.
+func (n *Node) RenewalsReconnector() func() {
+	before := n.renewalReconnects.Load()
+	return func() {
+		if n.renewalReconnects.CompareAndSwap(before, before+1) {
+			n.Renewals.Reconnect()
+		}
 	}
 }
 

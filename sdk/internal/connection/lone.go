@@ -135,7 +135,7 @@ func (p *pipeline) receiveOwn(ctx context.Context, conv *conversation, own *pipe
 		if response, err = t.receiveFor(ctx); response != nil {
 			over, others = p.answered(conv, response, own)
 		} else if err == nil {
-			break // ctx has ended, or a large answer takes long
+			break // ctx has ended, or the answer takes long
 		}
 	}
 	stop()
@@ -158,13 +158,13 @@ func (p *pipeline) receiveOwn(ctx context.Context, conv *conversation, own *pipe
 // receiveFor waits for a message as long as a caller does. It returns neither a message nor an error
 // if the receiver should go on.
 func (t *turns) receiveFor(ctx context.Context) (*conclavev1.PipelineResponse, error) {
-	until, bounded := time.Now().Add(pingAfter+pingWait), false
+	until := time.Now().Add(pingAfter)
 	if deadline, ok := ctx.Deadline(); ok && deadline.Before(until) {
-		until, bounded = deadline, true
+		until = deadline
 	}
 	response := &conclavev1.PipelineResponse{}
 	response, err := heard(response, t.conn.ReceiveBefore(ctx, until, response))
-	if errors.Is(err, os.ErrDeadlineExceeded) && (bounded || ctx.Err() != nil || t.conn.Begun()) {
+	if errors.Is(err, os.ErrDeadlineExceeded) {
 		return nil, nil
 	}
 	return response, err

@@ -55,6 +55,8 @@ type pipeline struct {
 	// led is called with the URLs of the leader when the node names another one;
 	// may be nil.
 	led func(urls []string)
+	// renews is set if it carries the renewals of sessions.
+	renews bool
 
 	// free has finished calls for reuse. Clients do not share them, because
 	// channels must not leave the bubble of a synctest.
@@ -92,9 +94,7 @@ type conversation struct {
 	sending bool
 	lost    chan struct{}
 	unheard int
-	// said and heard report whether a message was sent or received since silent
-	// last looked.
-	said, heard bool
+	pings   pings
 	// unread is the size of the unanswered requests, which the node may not have
 	// read; forgotten has the sizes of those that were given up.
 	unread    int
@@ -212,5 +212,8 @@ func (p *pipeline) converse(ctx context.Context) {
 	carrier.end()
 	err = <-ended
 	carrier.close()
+	if conv.pings.timedOut.Load() {
+		err = errNoPong
+	}
 	fate(err)
 }

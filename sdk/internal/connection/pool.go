@@ -51,7 +51,7 @@ type Pool struct {
 	cfg      Config
 	quick    *http.Client // HTTP/1.1
 	renewals *http.Client // HTTP/1.1
-	bulk     *http.Client // HTTP/2 for the pipeline of quick calls
+	bulk     *http.Client // HTTP/2 for the pipeline of calls and waits
 	long     *http.Client // HTTP/2 for everything that stays open
 	lone     *http.Client // HTTP/1.1 for the same, at an endpoint that lacks HTTP/2
 
@@ -134,16 +134,14 @@ func (p *Pool) Quick(url string, led func(urls []string)) *Services {
 	return s
 }
 
-// Long returns the calls and streams of a node that stay open. They never queue
-// behind quick calls.
-func (p *Pool) Long(url string) *Services {
+// Long returns the calls and streams of a node that stay open. Waits share the pipeline of quick, and
+// take none of its other connections.
+func (p *Pool) Long(url string, quick *Services) *Services {
 	v := p.versionAt(url)
 	client := *p.long
 	client.Transport = v
 	s := newServices(&client, url)
-	if s.version = v; !p.cfg.Alone {
-		s.pipeline.Store(p.pipeline(p.long, url))
-	}
+	s.version, s.pipeline = v, quick.pipeline
 	return s
 }
 
@@ -151,7 +149,9 @@ func (p *Pool) Long(url string) *Services {
 func (p *Pool) Renewals(url string) *Services {
 	s := newServices(p.renewals, url)
 	if !p.cfg.Alone {
-		s.pipeline.Store(p.pipeline(p.long, url))
+		calls := p.pipeline(p.long, url)
+		calls.renews = true
+		s.pipeline.Store(calls)
 	}
 	return s
 }

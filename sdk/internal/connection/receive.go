@@ -93,7 +93,7 @@ func (p *pipeline) receive(conv *conversation, greeted chan<- struct{}) error {
 func (p *pipeline) answered(conv *conversation, response *conclavev1.PipelineResponse, own *pipedCall) (over, others bool) {
 	ended := conv.ended[:0]
 	p.mu.Lock()
-	conv.unheard, conv.heard = 0, true
+	conv.unheard = 0
 	for _, reply := range response.GetReplies() {
 		c := p.sent[reply.GetCallId()]
 		if c == nil {

@@ -38,12 +38,12 @@ func (s *Services) current() *pipeline {
 // Reconnect sends later calls and streams over new connections. Those that are open continue.
 // One endpoint can stand for several nodes, of which only one is silent.
 func (s *Services) Reconnect() {
-	if s.version == nil {
-		replace(s.http)
-	} else {
+	if s.version != nil { // its pipeline belongs to the quick calls
 		replace(s.version.pool.long)
 		replace(s.version.pool.lone)
+		return
 	}
+	replace(s.http)
 	p := s.pipeline.Load()
 	if p == nil {
 		return
@@ -63,7 +63,7 @@ func (s *Services) Reconnect() {
 // replace retires a pipeline, if it is the current one.
 func (s *Services) replace(p *pipeline) {
 	next := newPipeline(p.client, p.owner)
-	next.http, next.upgrade, next.led = p.http, p.upgrade, p.led
+	next.http, next.upgrade, next.led, next.renews = p.http, p.upgrade, p.led, p.renews
 	if s.pipeline.CompareAndSwap(p, next) {
 		p.retired.Store(true)
 		p.closeIfDrained()

@@ -29,7 +29,7 @@ func (p *pipeline) idleLocked(c *pipedCall) *conversation {
 		conv.unread+len(c.wire.Request) > maxUnread {
 		return nil
 	}
-	conv.sending = true
+	conv.sending, conv.pings.sent = true, time.Now()
 	p.fillLocked(conv)
 	return conv
 }
@@ -53,30 +53,21 @@ func (p *pipeline) carry(conv *conversation) (more, ok bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	conv.sending = false
-	return len(p.queue) > 0 || len(p.cancels) > 0 || len(p.acks) > 0, true
+	return len(p.queue) > 0 || len(p.cancels) > 0 || len(p.acks) > 0 || conv.pings.due, true
 }
 
 // send sends the queued calls until the stream ends.
 func (p *pipeline) send(ctx context.Context, conv *conversation) {
 	p.setOpen(conv)
 	defer p.setOpen(nil)
-	beat := time.NewTicker(pingAfter / 2)
-	defer beat.Stop()
-	if _, ok := conv.carrier.(upgraded); !ok {
-		beat.Stop() // HTTP/2 has its own pings
-	}
-	for silent := false; ; {
-		for ctx.Err() == nil && p.next(conv, silent) {
-			silent = false
+	for {
+		for ctx.Err() == nil && p.next(conv) {
 			if _, ok := p.carry(conv); !ok {
 				return
 			}
 		}
 		select {
 		case <-p.wake:
-		case <-beat.C:
-			silent = p.silent(conv)
-			continue
 		case <-conv.lost:
 			return
 		case <-ctx.Done():
@@ -91,37 +82,32 @@ func (p *pipeline) send(ctx context.Context, conv *conversation) {
 func (p *pipeline) setOpen(conv *conversation) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.open = conv
+	if p.open != nil && p.open.pings.timer != nil {
+		p.open.pings.timer.Stop()
+	}
+	if p.open = conv; conv != nil && conv.turns.conn != nil { // HTTP/2 has its own pings
+		p.startPingsLocked(conv)
+	}
 }
 
-// silent reports whether nothing was sent, or nothing received, since it was last
-// called. An empty message, which gets an empty answer, then shows both sides
-// that the other is alive.
-func (p *pipeline) silent(conv *conversation) bool {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	silent := !conv.said || !conv.heard
-	conv.said, conv.heard = false, false
-	return silent
-}
-
-// next prepares a message from the queue. It returns false if the queue is empty,
-// unless evenEmpty is set, or if a caller is sending, which then wakes the
-// pipeline.
-func (p *pipeline) next(conv *conversation, evenEmpty bool) bool {
+// next prepares a message from the queue, or a ping. It returns false if neither is
+// due, or if a caller is sending, which then wakes the pipeline.
+func (p *pipeline) next(conv *conversation) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if conv.sending || conv.turns.check == asked {
 		return false
 	}
 	if conv.turns.check == wanted {
-		conv.turns.check, evenEmpty = asked, true
+		conv.turns.check, conv.pings.due = asked, true
+		conv.pings.expectLocked(conv.turns.conn)
 		conv.request.Calls = conv.request.Calls[:0]
 	} else {
 		p.fillLocked(conv)
 	}
-	conv.sending = evenEmpty || len(conv.request.Calls) > 0
+	conv.sending = conv.pings.due || len(conv.request.Calls) > 0
 	if conv.sending {
+		conv.pings.due, conv.pings.sent = false, time.Now()
 		conv.turns.recallLocked()
 	}
 	return conv.sending
@@ -148,6 +134,9 @@ func (p *pipeline) fillLocked(conv *conversation) {
 		size += len(c.wire.Request)
 		conv.unread += len(c.wire.Request)
 		c.state = callSent
+		if p.reliesOnPings(c) {
+			conv.pings.expectLocked(conv.turns.conn)
+		}
 		p.sent[c.wire.CallId] = c
 		request.Calls = append(request.Calls, &c.wire)
 	}
@@ -156,6 +145,5 @@ func (p *pipeline) fillLocked(conv *conversation) {
 	p.queue = p.queue[:rest]
 	if len(request.Calls) > 0 {
 		conv.unheard++
-		conv.said = true
 	}
 }

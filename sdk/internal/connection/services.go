@@ -14,7 +14,7 @@ import (
 
 // Services has the calls of a node: streams as methods, unary calls through Call.
 type Services struct {
-	pipeline atomic.Pointer[pipeline] // for unary calls; nil if each is a separate request
+	pipeline *atomic.Pointer[pipeline] // for unary calls; has nil if each is a separate request
 
 	http    *http.Client
 	url     string
@@ -23,7 +23,7 @@ type Services struct {
 }
 
 func newServices(client *http.Client, url string) *Services {
-	return &Services{http: client, url: strings.TrimRight(url, "/")}
+	return &Services{pipeline: new(atomic.Pointer[pipeline]), http: client, url: strings.TrimRight(url, "/")}
 }
 
 // Queued returns the number of calls that wait to be sent.

@@ -44,7 +44,7 @@ func onNetwork(t *testing.T, network func(net.Conn) net.Conn, serve func(conn *w
 				_ = serve(wire.NewConn(far, nil, maxResponseBytes, time.Hour))
 				_ = far.Close()
 			}()
-			return wire.NewConn(network(near), nil, maxResponseBytes, pingAfter+pingWait), nil
+			return wire.NewConn(network(near), nil, maxResponseBytes, idleTimeout), nil
 		}
 		test(t, p)
 		owner.Close(errors.New("closed"))
@@ -151,14 +151,17 @@ func TestLivingNode(t *testing.T) {
 		if err := p.put(t.Context(), 1); err != nil || time.Since(began) < 5*time.Minute {
 			t.Errorf("after %v: %v", time.Since(began), err)
 		}
-		<-time.After(time.Hour)
+		// One per check, or every other check: more would keep the node busy.
+		checks := int64(time.Since(began) / checkEvery)
+		if n := pings.Swap(0); n < checks/2-1 || n > checks {
+			t.Errorf("%d pings in %d checks", n, checks)
+		}
+		<-time.After(time.Hour + time.Second)
 		if err := p.put(t.Context(), 2); err != nil {
 			t.Error(err)
 		}
-		// One per beat, or every other beat: more would keep the node busy.
-		beats := int64(time.Since(began) / (pingAfter / 2))
-		if n := pings.Load(); connections.Load() != 1 || n < beats/2-1 || n > beats {
-			t.Errorf("%d connections, %d pings in %d beats", connections.Load(), n, beats)
+		if n := pings.Load(); connections.Load() != 1 || n != int64(time.Hour/idlePingAfter) {
+			t.Errorf("%d connections, %d pings in an idle hour", connections.Load(), n)
 		}
 	})
 }

@@ -114,7 +114,7 @@ func (c *Pool) upgrade(ctx context.Context, endpoint string) (*wire.Conn, error)
 		_ = conn.Close()
 		return nil, err
 	}
-	return wire.NewConn(conn, in, maxResponseBytes, pingAfter+pingWait), nil
+	return wire.NewConn(conn, in, maxResponseBytes, idleTimeout), nil
 }
 
 // connect opens a connection to a node.

@@ -4,11 +4,11 @@ import (
 	"context"
 	"log/slog"
 	"math/rand/v2"
+	"slices"
 	"sync"
 	"time"
 
 	"github.com/conclavehq/conclave/internal/pause"
-	conclavev1 "github.com/conclavehq/conclave/proto/gen/conclave/v1"
 	"github.com/conclavehq/conclave/sdk/internal/call"
 	"github.com/conclavehq/conclave/sdk/internal/fault"
 )
@@ -17,8 +17,10 @@ import (
 type renewal interface {
 	// send returns when the service has responded. It may run beside that of other attempts.
 	send(ctx context.Context) error
-	// overdue reports that send takes long, so that the next attempt goes to another node.
-	overdue()
+	// next prepares the attempt after this one, while those in open have no response.
+	next(open []renewal) renewal
+	// overtaken reports that a later attempt has succeeded first, so that the client leaves this one's node.
+	overtaken()
 	// finish completes a successful attempt after all others have ended, and returns the lease's TTL.
 	finish() (time.Duration, error)
 }
@@ -27,7 +29,9 @@ type renewal interface {
 type attempt struct {
 	renewal
 	sent Stamp
-	err  error // of send
+	// took and err are those of send.
+	took time.Duration
+	err  error
 }
 
 // Keeper renews one lease until its deadline passes or the service reports that
@@ -37,7 +41,7 @@ type Keeper struct {
 	ttl      time.Duration
 	log      *slog.Logger
 	errs     fault.Builder
-	prepare  func() renewal
+	prepare  func(routine bool) renewal
 	failures call.Backoff
 	// hurry triggers a renewal now, when it is doubtful that the lease exists.
 	hurry chan struct{}
@@ -47,7 +51,7 @@ type Keeper struct {
 	created time.Time
 }
 
-func newKeeper(d *Deadline, ttl time.Duration, log *slog.Logger, errs fault.Builder, prepare func() renewal) *Keeper {
+func newKeeper(d *Deadline, ttl time.Duration, log *slog.Logger, errs fault.Builder, prepare func(routine bool) renewal) *Keeper {
 	return &Keeper{deadline: d, ttl: ttl, log: log, errs: errs, prepare: prepare, hurry: make(chan struct{}, 1), renewed: make(chan struct{})}
 }
 
@@ -71,19 +75,21 @@ func (k *Keeper) RenewEarly() (stop func()) {
 	return cancel
 }
 
-// run renews the lease a third of the TTL after it sent the last successful renewal. It ends with ctx,
-// the deadline's context.
+// run renews the lease a third of the TTL after the last successful renewal. It ends with ctx, the
+// deadline's context.
 func (k *Keeper) run(ctx context.Context) {
 	timer := time.NewTimer(k.untilRenewal(0))
 	defer timer.Stop()
 	for first := true; ; {
+		routine := true
 		select {
 		case <-ctx.Done():
 			return
 		case <-timer.C:
 		case <-k.hurry:
+			routine = false
 		}
-		a := k.renew(ctx)
+		a := k.renew(ctx, routine)
 		if a == nil {
 			return
 		}
@@ -99,7 +105,9 @@ func (k *Keeper) run(ctx context.Context) {
 				close(k.renewed)
 				first = false
 			}
-			timer.Reset(k.untilRenewal(time.Since(a.sent.monotonic))) // the timer's own clock; see suspendWatch
+			// Counting from the response lets slow responses lower the load that causes them.
+			elapsed := time.Since(a.sent.monotonic) - min(a.took, ttl/6) // the timer's own clock; see suspendWatch
+			timer.Reset(k.untilRenewal(elapsed))
 		case ctx.Err() != nil, k.endIfGone(err):
 			return
 		default:
@@ -110,15 +118,17 @@ func (k *Keeper) run(ctx context.Context) {
 
 // renew makes attempts until one succeeds, and returns it, or nil if the session has ended. The next
 // attempt follows quickly after a failure, and after a fifth of the TTL without a response. The earlier
-// one then remains open, because the cluster may be slow rather than the node silent.
-func (k *Keeper) renew(ctx context.Context) *attempt {
-	var open sync.WaitGroup
-	defer open.Wait()
+// one then remains open, because the cluster may be slow rather than the node silent. The client leaves
+// that node only if a later attempt succeeds first: reconnecting would prolong an overload.
+func (k *Keeper) renew(ctx context.Context, routine bool) *attempt {
+	var sending sync.WaitGroup
+	defer sending.Wait()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	ended, next := make(chan *attempt), time.NewTimer(0)
 	defer next.Stop()
-	var awaited *attempt // the latest one, until it ends
+	var open []renewal // those without a response, in order
+	var latest renewal
 	for {
 		select {
 		case <-ctx.Done():
@@ -129,14 +139,17 @@ func (k *Keeper) renew(ctx context.Context) *attempt {
 			if k.deadline.Passed() {
 				return nil
 			}
-			if awaited != nil {
-				k.log.Warn("session: a renewal has no response yet", "left", k.deadline.Left())
-				awaited.overdue()
-			}
 			a := &attempt{sent: k.deadline.Now()} // before the grants are listed
-			a.renewal, awaited = k.prepare(), a
-			open.Go(func() {
+			if len(open) == 0 {
+				a.renewal = k.prepare(routine && latest == nil)
+			} else {
+				k.log.Warn("session: a renewal has no response yet", "left", k.deadline.Left())
+				a.renewal = latest.next(open)
+			}
+			latest, open = a.renewal, append(open, a.renewal)
+			sending.Go(func() {
 				a.err = a.send(ctx)
+				a.took = time.Since(a.sent.monotonic)
 				select {
 				case ended <- a:
 				case <-ctx.Done():
@@ -144,14 +157,18 @@ func (k *Keeper) renew(ctx context.Context) *attempt {
 			})
 			next.Reset(max(k.ttl/5, 20*time.Millisecond))
 		case a := <-ended:
+			i := slices.Index(open, a.renewal)
 			if a.err == nil {
+				for _, earlier := range open[:i] {
+					earlier.overtaken()
+				}
 				return a
 			}
+			open = slices.Delete(open, i, i+1)
 			if ctx.Err() != nil || k.endIfGone(a.err) {
 				return nil
 			}
-			if delay := k.failed(a.err); a == awaited {
-				awaited = nil
+			if delay := k.failed(a.err); a.renewal == latest {
 				next.Reset(delay)
 			}
 		}
@@ -174,69 +191,11 @@ func (k *Keeper) endIfGone(err error) bool {
 	return gone
 }
 
-// untilRenewal returns the time to the next renewal, if the last one was sent so long ago. It is randomized to
+// untilRenewal returns the time to the next renewal, if the last one was so long ago. It is randomized to
 // spread the renewals of sessions that began together, and rounded down to one of 300 times in each TTL, so that
 // those of one client share writes and log entries.
 func (k *Keeper) untilRenewal(elapsed time.Duration) time.Duration {
 	third, step := k.ttl/3, max(k.ttl/300, 1)
 	wait := third - rand.N(9*step) - elapsed // with the rounding, up to a tenth less
 	return wait - max(time.Now().Add(wait).Sub(k.created)%step, 0)
-}
-
-// sessionRenewal is one attempt to renew a session's lease and confirm its grants.
-type sessionRenewal struct {
-	session  *Session
-	at       *call.Node
-	asked    []OpenGrant
-	response *conclavev1.RenewLeaseResponse
-	// reconnect replaces the connections to the node.
-	reconnect func()
-}
-
-func (s *Session) newRenewal() renewal {
-	s.renewals.begin()
-	at := s.client.Endpoints.Pick()
-	return &sessionRenewal{session: s, at: at, asked: s.Grants.Snapshot(), reconnect: at.Reconnector()}
-}
-
-// send has hold-until as its deadline. A node without a leader would otherwise keep the request, and
-// later renew the lease of a session that has been given up.
-func (r *sessionRenewal) send(ctx context.Context) (err error) {
-	ctx, cancel := context.WithTimeout(ctx, r.session.Deadline.Left())
-	defer cancel()
-	check := checkOf(r.asked[:min(len(r.asked), maxChecked)])
-	wasBroken := r.session.Deadline.watchOutages()
-	r.response, err = r.session.client.RenewOnce(ctx, r.at, r.session.id, check)
-	if r.response.GetDisconnected() { // rule 8 of presence streams
-		if !wasBroken() {
-			r.session.Deadline.Stop(r.session.client.Errors.Of(r.session.lostByDisconnect("the nodes saw both presence streams close")))
-		}
-		return r.session.client.Errors.New(fault.Unavailable, "the session is disconnected")
-	}
-	return err
-}
-
-func (r *sessionRenewal) overdue() {
-	r.reconnect()
-	r.session.client.Endpoints.FailOver(r.at)
-}
-
-// finish ends the session if another cluster has responded. That one may have its lease, and yet have
-// given what it holds to others: it was made from an older state.
-func (r *sessionRenewal) finish() (time.Duration, error) {
-	s, renewed := r.session, r.response
-	s.renewals.acknowledged(renewed.GetRevision())
-	if s.cluster == 0 {
-		s.cluster = renewed.GetClusterId()
-	}
-	if renewed.GetClusterId() != 0 && renewed.GetClusterId() != s.cluster {
-		return 0, s.clusterReplaced()
-	}
-	return renewed.GetTtl().AsDuration(), s.confirmRenewal(r.asked, renewed.GetChecked())
-}
-
-// clusterReplaced records that another cluster has responded, and returns the error that ends the session.
-func (s *Session) clusterReplaced() error {
-	s.MarkLapsed()
-	return s.client.Errors.New(fault.LeaseNotFound, "the cluster in which the session was opened has been replaced by another one")
 }

@@ -21,7 +21,8 @@ type fakeLease struct {
 	confirming time.Duration
 
 	acked             atomic.Pointer[time.Time] // when the last acknowledged renewal was sent
-	asked, overdues   int
+	asked, routine    int
+	overdues, left    int
 	longest, shortest time.Duration // between two renewals
 	last              time.Time
 }
@@ -32,8 +33,11 @@ type fakeRenewal struct {
 	sent time.Time
 }
 
-func (l *fakeLease) renew() renewal {
+func (l *fakeLease) renew(routine bool) renewal {
 	sent := time.Now()
+	if routine {
+		l.routine++
+	}
 	if l.asked++; l.asked > 1 {
 		l.longest = max(l.longest, sent.Sub(l.last))
 		l.shortest = min(l.shortest, sent.Sub(l.last))
@@ -41,11 +45,16 @@ func (l *fakeLease) renew() renewal {
 		l.shortest = time.Hour
 	}
 	l.last = sent
-	return fakeRenewal{l, sent}
+	return &fakeRenewal{l, sent}
 }
 
 func (r fakeRenewal) send(ctx context.Context) error { return r.answer(ctx) }
-func (r fakeRenewal) overdue()                       { r.overdues++ }
+func (r fakeRenewal) overtaken()                     { r.left++ }
+
+func (r fakeRenewal) next([]renewal) renewal {
+	r.overdues++
+	return r.renew(false)
+}
 
 func (r fakeRenewal) finish() (time.Duration, error) {
 	<-time.After(r.confirming)
@@ -121,6 +130,9 @@ func TestKeeperRenewsAtAThird(t *testing.T) {
 		if late := ended.Sub(over); late > 3*time.Second {
 			t.Errorf("it learned %v late that the lease is gone", late)
 		}
+		if l.routine != l.asked {
+			t.Errorf("%d of %d renewals were routine", l.routine, l.asked)
+		}
 		if l.longest > 3*time.Second || l.shortest < 2700*time.Millisecond {
 			t.Errorf("renewals between %v and %v apart, want 2.7s to 3s", l.shortest, l.longest)
 		}
@@ -146,6 +158,9 @@ func TestKeeperBridgesAFailover(t *testing.T) {
 		if lived := ended.Sub(began); lived < time.Minute || !fault.Is(cause, fault.SessionLost) {
 			t.Errorf("it ended after %v because of %v", lived, cause)
 		}
+		if l.left == 0 || l.left != l.overdues {
+			t.Errorf("it left the nodes of %d of %d silent attempts", l.left, l.overdues)
+		}
 	})
 }
 
@@ -166,8 +181,8 @@ func TestKeeperOutlastsSlowCommits(t *testing.T) {
 		if ended, cause := keep(t, l); ended.Before(over) || !fault.Is(cause, fault.SessionLost) {
 			t.Errorf("it ended %v early because of %v", over.Sub(ended), cause)
 		}
-		if l.overdues == 0 || l.asked > 50 {
-			t.Errorf("%d attempts, of which %d were overdue", l.asked, l.overdues)
+		if l.overdues == 0 || l.asked > 50 || l.left > 0 {
+			t.Errorf("%d attempts, of which %d were overdue, and %d made it leave a node", l.asked, l.overdues, l.left)
 		}
 	})
 }
@@ -181,14 +196,14 @@ func TestKeeperHurries(t *testing.T) {
 		k.Check() // twice is as good as once
 		began := time.Now()
 		k.run(ctx)
-		if took := time.Since(began); took != 0 {
-			t.Errorf("it took %v to learn that the lease is gone", took)
+		if took := time.Since(began); took != 0 || l.routine > 0 {
+			t.Errorf("it took %v and %d routine renewals to learn that the lease is gone", took, l.routine)
 		}
 	})
 }
 
 // Promise R7: the time that it takes to confirm many grants does not delay the next renewal.
-func TestKeeperCountsTheIntervalFromTheSend(t *testing.T) {
+func TestKeeperDoesNotCountConfirming(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := &fakeLease{ttl: 10 * time.Second, confirming: 3 * time.Second}
 		last, renewals := time.Now(), 0
@@ -205,6 +220,26 @@ func TestKeeperCountsTheIntervalFromTheSend(t *testing.T) {
 			t.Errorf("cause %v, %d overdue attempts", cause, l.overdues)
 		}
 	})
+}
+
+// Slow responses delay the next renewal, by at most a sixth of the TTL.
+func TestKeeperCountsTheIntervalFromTheResponse(t *testing.T) {
+	const ttl = 12 * time.Second
+	for took, want := range map[time.Duration]time.Duration{time.Second: 5 * time.Second, 2300 * time.Millisecond: 6 * time.Second} {
+		synctest.Test(t, func(t *testing.T) {
+			l, answers := &fakeLease{ttl: ttl}, 0
+			l.answer = func(context.Context) error {
+				<-time.After(took)
+				if answers++; answers == 20 {
+					return errs.New(fault.LeaseNotFound, "")
+				}
+				return nil
+			}
+			if _, cause := keep(t, l); !fault.Is(cause, fault.SessionLost) || l.longest > want || l.shortest < want-ttl/30 {
+				t.Errorf("with responses after %v, renewals were %v to %v apart, want %v; cause %v", took, l.shortest, l.longest, want, cause)
+			}
+		})
+	}
 }
 
 func TestRenewalsOfAClientShareTimes(t *testing.T) {

@@ -6,10 +6,12 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/conclavehq/conclave/internal/pause"
 )
 
 const (
-	// suspendTick is how long after the machine resumes a client notices that at the latest.
+	// suspendTick is how often a client looks for a suspend if the system does not report it.
 	suspendTick = 50 * time.Millisecond
 	// minSuspend is the least difference between the clocks that counts as a suspend. It is below
 	// the smallest margin.
@@ -45,19 +47,17 @@ func (w *suspendWatch) add(s *Session) (remove func()) {
 }
 
 func (w *suspendWatch) run(ctx context.Context) {
-	tick := time.NewTicker(suspendTick)
-	defer tick.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-tick.C:
-		}
-		sessions, suspended := w.resumed()
-		for _, s := range sessions {
-			if s.CheckDeadlines(); suspended > s.TTL/10 {
-				s.Keeper.Check() // its timer is late, too
-			}
+	onClockSteps(ctx, w.check)
+	for pause.For(ctx, suspendTick) {
+		w.check()
+	}
+}
+
+func (w *suspendWatch) check() {
+	sessions, suspended := w.resumed()
+	for _, s := range sessions {
+		if s.CheckDeadlines(); suspended > s.TTL/10 {
+			s.Keeper.Check() // its timer is late, too
 		}
 	}
 }

@@ -20,8 +20,9 @@ type trap struct {
 }
 
 var traps = [...]trap{
-	unix.SYS_CLOCK_GETTIME: {"clock_gettime", 0b10, false},
-	unix.SYS_SOCKET:        {name: "socket"},
+	unix.SYS_CLOCK_GETTIME:  {"clock_gettime", 0b10, false},
+	unix.SYS_SOCKET:         {name: "socket"},
+	unix.SYS_TIMERFD_CREATE: {name: "timerfd_create"},
 
 	unix.SYS_OPENAT:     {"openat", 0b10, true},
 	unix.SYS_MKDIRAT:    {"mkdirat", 0b10, true},
@@ -80,6 +81,8 @@ func (w *World) systemCall(number uintptr, args [6]uintptr, pointers [4]unsafe.P
 		*(*unix.Timespec)(pointers[1]) = unix.NsecToTimespec(sched.SinceBoot())
 	case number == unix.SYS_SOCKET: // a simulation never reaches a real network
 		errno = syscall.EAFNOSUPPORT
+	case number == unix.SYS_TIMERFD_CREATE: // a real timer would block the simulation, so the SDK polls
+		errno = syscall.ENOSYS
 	case number == unix.SYS_COPY_FILE_RANGE: // Go then reads and writes
 		errno = syscall.EXDEV
 	case traps[number].path && !isReal(c.path(0)):
