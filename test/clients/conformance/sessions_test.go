@@ -2,6 +2,8 @@ package conformance
 
 import (
 	"fmt"
+	"slices"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -68,6 +70,51 @@ var sessionCases = map[string]func(*rig){
 		r.elapse(ttl / 10)
 		r.Freeze()
 		hold.displaced()
+	},
+
+	// A node may delay only the renewals that are far from their deadline.
+	"RoutineRenewal": func(r *rig) {
+		r.lock(2 * ttl)
+		r.until("a renewal", func() bool { return len(r.Calls("RenewLease")) > 0 })
+		var rejected atomic.Pointer[proxy.Call]
+		r.Once("RenewLease", func(c *proxy.Call) {
+			rejected.Store(c)
+			noQuorum(c)
+		})
+		var renewals []*proxy.Call
+		r.until("a retry", func() bool {
+			renewals = r.Calls("RenewLease")
+			i := slices.Index(renewals, rejected.Load())
+			renewals = renewals[max(i, 0):]
+			return i >= 0 && len(renewals) > 1
+		})
+		routine := func(i int) bool { return renewals[i].Request.(*conclavev1.RenewLeaseRequest).GetRoutine() }
+		r.require(routine(0), "a renewal on schedule is not routine")
+		r.require(!routine(1), "a retry is routine")
+	},
+
+	// All nodes are slow. Moving waits and streams would add to their load, and so would renewing as often as before.
+	"SlowClusterIsNotLeft": func(r *rig) {
+		const ttl, slowness = 2 * ttl, 2 * ttl * 3 / 10
+		r.take("m")
+		lock := r.start("lock", fields{"name": "m", "ttl_ms": ttl})
+		r.waiters("m", 1)
+		r.until("a renewal", func() bool { return len(r.Calls("RenewLease")) > 0 })
+		waits, before := r.Count("AcquireMutex"), r.Count("RenewLease")
+		var first atomic.Pointer[proxy.Call]
+		r.Handle("RenewLease", func(c *proxy.Call) {
+			if first.CompareAndSwap(nil, c) {
+				r.elapse(slowness)
+			} else if c.Arrived.Sub(first.Load().Arrived) < slowness {
+				c.Hang()
+			}
+			c.Pass()
+		})
+		r.until("a retry and the next renewal", func() bool { return r.Count("RenewLease") >= before+3 })
+		lock.never("lost")
+		r.require(r.Count("AcquireMutex") == waits, "the wait was moved")
+		gap := r.Calls("RenewLease")[before+2].Arrived.Sub(first.Load().Arrived)
+		r.require(gap > ttl*4/10, "the next renewal followed after %v", gap)
 	},
 
 	"SlowGrantOfTheLease": func(r *rig) {

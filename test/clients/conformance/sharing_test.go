@@ -179,7 +179,35 @@ var sharingCases = map[string]func(*rig){
 		r.require(renewals[1].Connection() != renewals[0].Connection(), "the retry used the silent connection")
 	},
 
-	// The same, but the wait's connection is silent too. Otherwise the session would get a grant that nobody uses.
+	// The same, but a second endpoint fails, so the renewal must return to the first.
+	"Shared/SilentConnectionBesideADeadNode": func(r *rig) {
+		r.restart("CONCLAVE_ENDPOINTS=" + r.URLs[0] + "," + r.URLs[1])
+		const ttl = 2 * ttl
+		hold := r.lock(ttl)
+		var silenced atomic.Pointer[proxy.Call]
+		r.Handle("RenewLease", func(c *proxy.Call) {
+			silenced.CompareAndSwap(nil, c)
+			switch first := silenced.Load(); {
+			case c.Connection() == first.Connection():
+				c.Hang()
+			case c.Node != first.Node:
+				noQuorum(c)
+			default:
+				c.Pass()
+			}
+		})
+		r.elapse(ttl + ttl/10)
+		r.require(hold.held() && r.mutex("m").Hold != nil, "the hold was lost")
+	},
+
+	// Renewals show that their connection works, and nothing waits on the other one.
+	"Shared/HolderPingsRarely": func(r *rig) {
+		r.lock(10 * time.Second)
+		r.elapse(7 * time.Second)
+		r.require(r.Pings.Load() == 0, "the client has sent %d pings", r.Pings.Load())
+	},
+
+	// With one endpoint, the wait's connection is silent too. Otherwise the session would get a grant that nobody uses.
 	"Shared/SilentConnectionOfAWait": func(r *rig) {
 		r.restart("CONCLAVE_ENDPOINTS=" + r.URLs[0])
 		first := r.take("m")

@@ -29,6 +29,15 @@ export function loseIfOtherCluster(lease: Renewable, clusterId: bigint): boolean
   return true;
 }
 
+interface Attempt {
+  readonly node: Endpoint;
+  readonly began: number;
+  readonly routine: boolean;
+  /** The attempts of its renewal that have no response: now, and when it began. */
+  readonly silent: Set<Attempt>;
+  readonly earlier: Attempt[];
+}
+
 /** Renews a lease until its session ends. */
 export class Keeper {
   readonly #lease: Renewable;
@@ -48,9 +57,12 @@ export class Keeper {
     return this.#round !== undefined || this.#revision === undefined || token <= this.#revision;
   }
 
-  /** Renews the lease now. It resolves after a success, or when the session has ended. */
-  renew(): Promise<void> {
-    this.#round ??= inBackground(() => this.#run()).finally(() => {
+  /**
+   * Renews the lease now. It resolves after a success, or when the session has ended. Nothing waits for a `routine`
+   * renewal, so it may share a later commit.
+   */
+  renew(routine = false): Promise<void> {
+    this.#round ??= inBackground(() => this.#run(routine)).finally(() => {
       this.#round = undefined;
     });
     return this.#round;
@@ -71,15 +83,20 @@ export class Keeper {
     return { [Symbol.dispose]: () => clearTimeout(timer) };
   }
 
-  #schedule(sent: Stamp): void {
+  /** Counts from the response, so that slow responses lower the load that causes them. */
+  #schedule(sent: Stamp, tookMs = 0): void {
+    const { ttlMs } = this.#lease;
     // The jitter spreads the renewals of sessions that began together.
-    const interval = (this.#lease.ttlMs / 3) * (1 - Math.random() / 10);
+    const interval = (ttlMs / 3) * (1 - Math.random() / 10) + Math.min(tookMs, ttlMs / 6);
     clearTimeout(this.#timer);
-    this.#timer = setTimeout(() => this.renew(), Math.max(1, interval - sent.ageMs)).unref();
+    this.#timer = setTimeout(() => this.renew(true), Math.max(1, interval - sent.ageMs)).unref();
   }
 
-  /** Makes attempts until one succeeds. A slow attempt stays open, because the whole cluster may be slow. */
-  async #run(): Promise<void> {
+  /**
+   * Makes attempts until one succeeds. A slow attempt stays open, because the whole cluster may be slow. The client
+   * leaves its node only if a later attempt succeeds first: reconnecting would prolong an overload.
+   */
+  async #run(routine: boolean): Promise<void> {
     const lease = this.#lease;
     const { endpoints, log } = lease.rpc;
     const backoff = new Backoff();
@@ -90,10 +107,17 @@ export class Keeper {
       const level = backoff.failures === endpoints.all.length ? "warn" : "debug";
       log[level](`session ${lease.id}: retrying a renewal, ${Math.round(lease.deadline.leftMs)} ms left: ${problem}`);
     };
+    const silent = new Set<Attempt>();
+    let last: Attempt | undefined;
     while (lease.alive && !round.aborted) {
-      const node = endpoints.current;
+      const node = last && silent.size > 0 ? endpoints.after(last.node) : endpoints.current;
+      for (const slow of silent) if (slow.node === node) node.reconnectRenewals(slow.began);
       const began = performance.now();
-      const attempt = this.#attempt(node, round).catch((thrown) => {
+      const current: Attempt = { node, began, routine: routine && !last, silent, earlier: [...silent] };
+      last = current;
+      silent.add(current);
+      const attempt = this.#attempt(current, round).catch((thrown) => {
+        silent.delete(current);
         if (round.aborted) return;
         const failure = toFailure(thrown, node.url);
         lease.loseIfGone(failure.error);
@@ -104,27 +128,30 @@ export class Keeper {
       const ended = await settles(attempt, patienceMs, options);
       if (round.aborted) return;
       const delay = Math.min(backoff.next(1), lease.ttlMs / 10);
-      if (ended) {
-        await pause(delay, options);
-      } else {
-        report(`no response from ${node.url}`);
-        node.reconnect(began);
-        endpoints.failOver(node);
-      }
+      if (ended) await pause(delay, options);
+      else report(`no response from ${node.url}`);
     }
   }
 
-  async #attempt(node: Endpoint, round: Scope): Promise<void> {
+  async #attempt(attempt: Attempt, round: Scope): Promise<void> {
     const lease = this.#lease;
+    const { node, routine, silent } = attempt;
     const method = LeaseService.method.renewLease;
     const sent = new Stamp();
     const sentAt = performance.now();
     const grants = lease.grants.list();
     const listed = grants.slice(0, maxChecked);
     const check = listed.map((grant) => grant.key);
-    const request = await lease.rpc.prepare<typeof method.input>(method, { leaseId: lease.id, check }, {});
+    const request = await lease.rpc.prepare<typeof method.input>(method, { leaseId: lease.id, check, routine }, {});
     const options = { signal: round, timeoutMs: lease.deadline.leftMs };
     const { message: renewed } = await lease.rpc.attempt(node, method, request.message, options);
+    const tookMs = performance.now() - sentAt;
+    for (const slow of attempt.earlier) {
+      if (!silent.delete(slow)) continue;
+      slow.node.reconnect(slow.began);
+      lease.rpc.endpoints.failOver(slow.node);
+    }
+    silent.delete(attempt);
     if (loseIfOtherCluster(lease, renewed.clusterId)) return;
     if (renewed.disconnected) {
       lease.presence?.reportedDisconnected(sentAt);
@@ -137,7 +164,7 @@ export class Keeper {
     lease.deadline.extend(sent);
     for (const block of lease.blocks) block.setAlarm();
     this.#revision = renewed.revision || undefined;
-    if (lease.alive) this.#schedule(sent);
+    if (lease.alive) this.#schedule(sent, tookMs);
     round.abort();
   }
 }

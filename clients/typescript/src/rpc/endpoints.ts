@@ -31,6 +31,7 @@ export class Endpoint {
   silentAt = -Infinity;
   #stay = new Scope();
   #reconnectedAt = -Infinity;
+  #renewalsReconnectedAt = -Infinity;
 
   constructor(url: string, tls: TlsSource | undefined) {
     this.url = url;
@@ -65,6 +66,14 @@ export class Endpoint {
     this.leave();
   }
 
+  /** Like `reconnect`, but only for renewals. */
+  reconnectRenewals(began: number): void {
+    if (this.#renewalsReconnectedAt > began) return;
+    this.#renewalsReconnectedAt = performance.now();
+    this.channels.renewals.replace();
+    this.connections.closeIdle();
+  }
+
   #createTransport(kind: StreamKind): Transport {
     return createTransport({
       baseUrl: this.connections.baseUrl,
@@ -93,6 +102,10 @@ export class Endpoints {
 
   get current(): Endpoint {
     return this.all[this.#index] as Endpoint;
+  }
+
+  after(node: Endpoint): Endpoint {
+    return this.all[(this.all.indexOf(node) + 1) % this.all.length] as Endpoint;
   }
 
   /** Moves to the next node, unless another call has already left the failed one. */

@@ -2,7 +2,13 @@ import type { Socket } from "node:net";
 import { ConnectError } from "@connectrpc/connect";
 import { createError } from "../errors.js";
 import { ErrorInfoSchema, ErrorReason } from "../gen/conclave/v1/errors_pb.js";
-import type { Call, CallError, PipelineResponse, Procedure, Reply } from "../gen/conclave/v1/pipeline_pb.js";
+import {
+  type Call,
+  type CallError,
+  type PipelineResponse,
+  Procedure,
+  type Reply,
+} from "../gen/conclave/v1/pipeline_pb.js";
 import { Scope } from "../util/abort.js";
 import { Failure } from "./failure.js";
 import { FrameReader, toFrame } from "./frames.js";
@@ -19,6 +25,9 @@ const silentTicks = 4;
 const idleTicks = 20;
 /** A node closes a connection on which it has received nothing for 30 s. */
 const staleMs = 25_000;
+const idlePingMs = 18_000;
+/** A session's keeper notices if the connection of these is silent. */
+const checkedByKeepers = [Procedure.LEASE_RENEW_LEASE, Procedure.LEASE_WATCH_LEASE];
 /** How long a connection is kept although its node has no quorum. */
 const minAgeMs = 1000;
 const noBytes = new Uint8Array();
@@ -211,14 +220,24 @@ export class Pipeline {
 
   /** Pings the node, and closes a connection that is silent or unused. */
   #tick(): void {
-    if (++this.#silent >= silentTicks) {
+    const quietMs = performance.now() - this.#wroteAt;
+    const expects = this.#expects();
+    this.#silent = expects ? this.#silent + 1 : 0;
+    if (this.#silent >= silentTicks) {
       if (this.#upgraded && !this.greeted.aborted) this.#end(new NotUpgraded());
       else this.#break(new Error("timed out"));
     } else if (this.#empty && ++this.#idle >= idleTicks) {
       this.close();
-    } else if (this.greeted.aborted && (this.#silent > 1 || performance.now() - this.#wroteAt > 2 * tickMs)) {
+    } else if (this.greeted.aborted && (this.#silent > 1 || quietMs > (expects ? 2 * tickMs : idlePingMs))) {
       this.#write([]);
     }
+  }
+
+  /** Whether a message has had no response, or an open request relies on pings. */
+  #expects(): boolean {
+    if (this.#heardAt < this.#wroteAt) return true;
+    for (const { procedure } of this.#sent.values()) if (!checkedByKeepers.includes(procedure)) return true;
+    return false;
   }
 
   #break(cause: Error): void {

@@ -96,6 +96,7 @@ func (p *Proxy) servePipeline(node int, target string, w http.ResponseWriter, r 
 		}
 		calls := decodeCalls(frame, l.json)
 		if len(calls) == 0 && !p.isFrozen(node) {
+			p.Pings.Add(1)
 			l.send(&conclavev1.PipelineResponse{})
 		}
 		for _, call := range calls {

@@ -33,6 +33,8 @@ type Proxy struct {
 	rejects   atomic.Bool // set by RejectPipelines
 	onlyHTTP1 atomic.Bool
 	pipelines sync.Map // the keys are the open ones
+	// Pings counts the empty messages on pipelines.
+	Pings atomic.Int64
 
 	mu       sync.Mutex // protects the fields below
 	handlers map[string]Handler

@@ -45,12 +45,15 @@ class Renewable(OpenLease, Protocol):
 class _Attempt:
     node: Node
     left: Signal
-    """Fires when the client leaves the node's connections."""
+    """Fires when the client leaves the connections that it used at that time."""
     sent: float
     obsolete: Signal
     """Fires when another attempt has succeeded, or the session has ended."""
     shared: bool
     """Whether it uses the pipeline. After a silence there, the next attempt does not."""
+    routine: bool
+    """Whether nothing waits for it, so that it may share a later commit."""
+    answered: float = 0
     revision: float = 0
     error: Error | None = None
 
@@ -66,9 +69,9 @@ class Keeper:
         self._revision = 0.0  # of the last acknowledged renewal
         self.fresh = Signal()
         """Fires once the lease is ready for use. A slow grant must be renewed first."""
-        self._due = now()
+        self._due, self._routine = now(), False
         if now() - granted <= lease.ttl / 10:
-            self._due = granted + self._interval()
+            self._due, self._routine = granted + self._interval(), True
             self.fresh.fire()
 
     def may_follow(self, token: int) -> bool:
@@ -95,7 +98,7 @@ class Keeper:
         began = now()
         while not await until((done, self._lease.ended), max(0.25, (now() - began) / 20)):
             if not self._renewing:
-                self._due = now()
+                self._due, self._routine = now(), False
                 self._arrived.fire()
 
     def _interval(self) -> float:
@@ -110,37 +113,48 @@ class Keeper:
     async def _renew(self) -> None:
         """Makes attempts until one succeeds. A slow attempt stays open: the cluster may only be slow."""
         lease, obsolete, backoff = self._lease, Signal(), Backoff(free=1)
-        awaited: _Attempt | None = None
+        tried: list[_Attempt] = []
         self._renewing = True  # before any attempt lists the grants
         try:
             while lease.alive():
                 if now() >= self._due:
-                    if awaited is not None:
-                        log.warning(
-                            "session %d: no response to a renewal from %s", lease.id, awaited.node.url
-                        )
-                        lease.core.nodes.reconnect(awaited.node, awaited.left)
-                    awaited = self._begin(obsolete, shared=awaited is None or not awaited.shared)
+                    tried.append(self._begin(obsolete, tried))
                 attempt = await self._next_result()
                 if attempt is None or attempt.obsolete is not obsolete:
                     continue
                 if attempt.error is None:
                     self._revision = attempt.revision
                     lease.extend(attempt.sent, lease.ttl)
-                    self._renewing, self._due = False, attempt.sent + self._interval()
+                    # Counting from the response lets slow responses lower the load that causes them.
+                    self._due = min(attempt.answered, attempt.sent + lease.ttl / 6) + self._interval()
+                    self._renewing, self._routine = False, True
                     self.fresh.fire()
+                    self._leave(tried[: tried.index(attempt)])
                     return
-                if attempt is awaited:
+                if attempt is tried[-1]:
                     report = log.debug if backoff.failures else log.warning
                     report("session %d: a renewal failed; retrying: %s", lease.id, attempt.error)
                     delay = max(backoff.next(), attempt.error.retry_after)
-                    awaited, self._due = None, now() + min(delay, lease.ttl / 10)
+                    self._due = now() + min(delay, lease.ttl / 10)
         finally:
             obsolete.fire()
 
-    def _begin(self, obsolete: Signal, shared: bool) -> _Attempt:
+    def _leave(self, overtaken: list[_Attempt]) -> None:
+        """Leaves the nodes that are slower than another. Doing so at each delay would prolong an overload."""
+        for slow in overtaken:
+            if not slow.answered and slow.error is None:
+                if slow.shared and not slow.left.fired:
+                    slow.node.renewals.leave()
+                self._lease.core.nodes.reconnect(slow.node, slow.left)
+
+    def _begin(self, obsolete: Signal, tried: list[_Attempt]) -> _Attempt:
         core = self._lease.core
-        attempt = _Attempt(*core.nodes.current, now(), obsolete, shared)
+        node, left = core.nodes.current
+        if silent := [slow for slow in tried if slow.error is None]:
+            log.warning("session %d: no response to a renewal from %s", self._lease.id, silent[-1].node.url)
+            node = core.nodes.after(tried[-1].node)
+        shared = not any(slow.shared and slow.node is node for slow in silent)
+        attempt = _Attempt(node, left, now(), obsolete, shared, self._routine and not tried)
         self._due = attempt.sent + max(self._lease.ttl / 5, 0.02)
         core.keepers.spawn(self._send(attempt))
         return attempt
@@ -149,7 +163,7 @@ class Keeper:
         renewing.set(True)
         try:
             with interrupted_by(attempt.obsolete):
-                attempt.revision = await self._renew_at(attempt.node, attempt.sent, attempt.shared)
+                attempt.revision = await self._renew_at(attempt)
         except Error as error:
             attempt.error = error
             self._lease.end_if_gone(error)
@@ -158,23 +172,26 @@ class Keeper:
         self._results.append(attempt)
         self._arrived.fire()
 
-    async def _renew_at(self, node: Node, sent: float, shared: bool) -> float:
+    async def _renew_at(self, attempt: _Attempt) -> float:
         """Renews the lease and confirms all its grants. Returns the revision of the renewal."""
-        lease, core = self._lease, self._lease.core
+        lease, core, node, sent = self._lease, self._lease.core, attempt.node, attempt.sent
         grants, signals = lease.grants.list(), core.signals()
         deadline = lease.until  # so that no node renews a lease that the client has given up
         listed = grants[:MAX_CHECKED]
         request: api.RenewLeaseRequest = {"leaseId": lease.id, "check": [g.key.message() for g in listed]}
+        if attempt.routine:
+            request["routine"] = True
         body = encode(await with_namespace(core, api.RENEW_LEASE, request, deadline))
 
         async def post(token: str) -> api.RenewLeaseResponse:
             response: api.RenewLeaseResponse
             response, _ = await node.renewals.post(
-                api.RENEW_LEASE.name, body, token, deadline, signals, shared=shared
+                api.RENEW_LEASE.name, body, token, deadline, signals, shared=attempt.shared
             )
             return response
 
         renewed = await core.login.send(node, post, deadline, signals)
+        attempt.answered = now()
         lease.check_cluster(number(renewed, "clusterId"))
         if renewed.get("disconnected"):
             lease.end_if_unnoticed(sent)

@@ -38,7 +38,10 @@ class Nodes:
         """Moves to the next node, unless another call has already done so."""
         failed.failed_at = now()
         if len(self.all) > 1 and failed in self.all:  # a foreign node belongs to the parent of a fork
-            self._move(failed, self.all[(self.all.index(failed) + 1) % len(self.all)])
+            self._move(failed, self.after(failed))
+
+    def after(self, node: Node) -> Node:
+        return self.all[(self.all.index(node) + 1) % len(self.all)]
 
     def reconnect(self, silent: Node, left: Signal) -> None:
         """Like `fail_over`, but also leaves the connections of the only endpoint, unless `left` has fired.

@@ -31,6 +31,8 @@ from .http import Connection
 _OPEN_TIMEOUT = 5.0
 _PING_AFTER = 2.0
 _PING_TIMEOUT = 3.0
+_IDLE_PING_AFTER = 20.0
+_CHECKED_BY_KEEPERS = ("LeaseService/RenewLease", "LeaseService/WatchLease")
 _IDLE_SECONDS = 10.0
 _MAX_CALLS = 4096
 _MAX_BYTES = 1 << 20
@@ -58,6 +60,7 @@ class Pipeline(Carrier):
         self._transport = transport
         self._wanted = wanted
         self._usable = False
+        self._expecting = math.inf  # since when calls rely on pings to find a silent connection
         self._ids = itertools.count(1)
         self._outbox: deque[Exchange | bytes] = deque()
         self._open: dict[int, Exchange] = {}
@@ -182,8 +185,7 @@ class Pipeline(Carrier):
             self._rung = False
             if not unsent and self._outbox:
                 unsent, used = memoryview(self._next_frame()), time
-            # The node also closes a connection over which it only sends.
-            if time - min(heard, spoke) > _PING_AFTER and pinged == math.inf:
+            if pinged == math.inf and self._needs_ping(time, heard, spoke):
                 unsent, pinged = memoryview(bytes(unsent) + envelope(b"{}")), now()
             if unsent:
                 spoke = time
@@ -198,6 +200,15 @@ class Pipeline(Carrier):
                 else:
                     readable = bool(ready & selectors.EVENT_READ)
 
+    def _needs_ping(self, time: float, heard: float, spoke: float) -> bool:
+        # The node also closes a connection over which it only sends.
+        if time - max(self._expecting, min(heard, spoke)) <= _PING_AFTER:
+            return time - spoke > _IDLE_PING_AFTER
+        if heard < spoke or any(e.name not in _CHECKED_BY_KEEPERS for e in self._open.copy().values()):
+            return True
+        self._expecting = math.inf
+        return False
+
     def _next_frame(self) -> bytes:
         """Combines the calls that are ready, so that the node commits them together."""
         calls, size = list[bytes](), 0
@@ -205,6 +216,8 @@ class Pipeline(Carrier):
             if not isinstance(call := self._outbox.popleft(), bytes):
                 if not call.begin():
                     continue
+                if self._expecting == math.inf and call.name not in _CHECKED_BY_KEEPERS:
+                    self._expecting = now()
                 timeout = timeout_ms(call.deadline) if call.deadline < math.inf else 0
                 fields = call.id, call.name.encode(), timeout, call.body
                 call = b'{"callId":%d,"procedure":"/conclave.v1.%b","timeoutMs":%d,"request":%b}' % fields

@@ -13,6 +13,7 @@ import io.github.conclavehq.conclave.internal.wire.Traffic;
 import io.github.conclavehq.conclave.internal.wire.Wire;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.Future;
 import java.util.concurrent.ThreadLocalRandom;
 import java.util.concurrent.atomic.AtomicBoolean;
@@ -29,8 +30,15 @@ final class Keeper {
     /** The namespace's revision at the last renewal, or the maximum if the node did not report it. */
     private long revision;
 
-    /** The attempts for one renewal. Its signal aborts after a success, or when the session has ended. */
-    private record Round(Signal signal, Backoff backoff, CompletableFuture<@Nullable Object> ended) {}
+    /**
+     * The attempts for one renewal. Its signal aborts after a success, or when the session has ended. {@code silent} has
+     * those without a response.
+     */
+    private record Round(
+            Signal signal, Backoff backoff, CompletableFuture<@Nullable Object> ended, List<Attempt> silent) {}
+
+    /** Nothing waits for a {@code routine} attempt, so it may share a later commit. */
+    private record Attempt(Endpoint node, double began, boolean routine) {}
 
     Keeper(Lease lease) {
         this.lease = lease;
@@ -43,12 +51,15 @@ final class Keeper {
         return round != null || token <= revision;
     }
 
-    /** Schedules the renewal after a request. The jitter spreads those of sessions that began together. */
-    synchronized void schedule(Time sent) {
+    /**
+     * Schedules the next renewal. It counts from the response, so that slow responses lower the load that causes them.
+     * The jitter spreads the renewals of sessions that began together.
+     */
+    synchronized void schedule(Time sent, double tookMs) {
         Threads.cancel(timer);
         if (!lease.lifetime.aborted()) {
             double intervalMs = ttlMs / 3 * ThreadLocalRandom.current().nextDouble(0.9, 1);
-            timer = rpc.threads.after(intervalMs - sent.ageMs(), this::renew);
+            timer = rpc.threads.after(intervalMs + Math.min(tookMs, ttlMs / 6) - sent.ageMs(), () -> renew(true));
         }
     }
 
@@ -58,16 +69,21 @@ final class Keeper {
 
     /** Renews the lease now. The result completes after a success, or when the session has ended. */
     CompletableFuture<?> renew() {
+        return renew(false);
+    }
+
+    private CompletableFuture<?> renew(boolean routine) {
         Round begun;
         synchronized (this) {
             if (round != null) {
                 return round.ended();
             }
-            begun = new Round(new Signal(lease.lifetime), new Backoff(), new CompletableFuture<>());
+            begun = new Round(
+                    new Signal(lease.lifetime), new Backoff(), new CompletableFuture<>(), new CopyOnWriteArrayList<>());
             round = begun;
         }
         begun.signal().listen(begun.ended()::complete);
-        start(begun);
+        start(begun, rpc.endpoints.current().node(), routine);
         return begun.ended();
     }
 
@@ -81,51 +97,78 @@ final class Keeper {
     }
 
     /** Starts an attempt, and another if it fails or is slow. A slow one stays open, because all nodes may be slow. */
-    private void start(Round current) {
+    private void start(Round current, Endpoint node, boolean routine) {
         if (!lease.alive() || current.signal().aborted()) {
             return;
         }
-        Endpoint node = rpc.endpoints.current().node();
+        current.silent().stream()
+                .filter(slow -> slow.node() == node)
+                .forEach(slow -> node.disconnectRenewals(slow.began()));
+        Attempt attempt = new Attempt(node, Time.ms(), routine);
+        current.silent().add(attempt);
         AtomicBoolean followed = new AtomicBoolean();
         Consumer<Failure> retry = failure -> {
             if (current.signal().aborted() || followed.getAndSet(true)) {
                 return;
             }
-            if (failure.failOver) {
+            if (failure.failOver && !current.silent().contains(attempt)) {
                 rpc.endpoints.failOver(node);
             }
             boolean persistent = current.backoff().failures() == rpc.endpoints.all.size();
             rpc.log.retry(persistent, lease + ": retrying a renewal: " + failure.getMessage());
-            rpc.threads.after(Math.min(current.backoff().next(1), ttlMs / 10), () -> start(current));
+            rpc.threads.after(Math.min(current.backoff().next(1), ttlMs / 10), () -> {
+                boolean beside = !current.silent().isEmpty();
+                start(
+                        current,
+                        beside
+                                ? rpc.endpoints.after(node)
+                                : rpc.endpoints.current().node(),
+                        false);
+            });
         };
-        Future<?> slow = rpc.threads.after(ttlMs / 5, () -> {
-            rpc.endpoints.reconnect(node);
-            retry.accept(Failure.unavailable("no response from " + node.url));
-        });
+        Future<?> overdue =
+                rpc.threads.after(ttlMs / 5, () -> retry.accept(Failure.unavailable("no response from " + node.url)));
         rpc.threads.run(() -> {
             try {
-                attempt(node, current);
+                send(attempt, current);
             } catch (Failure failure) {
+                current.silent().remove(attempt);
                 lease.loseIfGone(failure.error);
                 retry.accept(failure);
             } catch (ConclaveException e) {
+                current.silent().remove(attempt);
                 retry.accept(new Failure(e));
             }
-            Threads.cancel(slow);
+            Threads.cancel(overdue);
         });
     }
 
-    private void attempt(Endpoint node, Round current) throws Failure {
+    /** Leaves the nodes that are slower than an attempt's. Doing so at each delay would prolong an overload. */
+    private void leaveOvertaken(Attempt answered, Round current) {
+        current.silent().remove(answered);
+        for (Attempt slow : current.silent()) {
+            if (slow.began() < answered.began() && current.silent().remove(slow)) {
+                rpc.endpoints.reconnect(slow.node());
+                rpc.endpoints.failOver(slow.node());
+            }
+        }
+    }
+
+    private void send(Attempt attempt, Round current) throws Failure {
         Time sent = Time.now();
         double sentAt = Time.ms();
         List<GrantState> grants = lease.grants.list();
         List<GrantState> listed = grants.subList(0, Math.min(grants.size(), Grants.MAX_CHECKED));
-        Wire.RenewLeaseRequest request =
-                new Wire.RenewLeaseRequest().leaseId(lease.id).check(Grants.toWire(listed));
+        Wire.RenewLeaseRequest request = new Wire.RenewLeaseRequest()
+                .leaseId(lease.id)
+                .check(Grants.toWire(listed))
+                .routine(attempt.routine());
         request.namespace = lease.namespace;
         request.traffic = Traffic.RENEWAL;
         Wire.RenewLeaseResponse renewed =
-                rpc.attempt(node, request, current.signal(), lease.deadline.leftMs(), () -> {}, () -> {});
+                rpc.attempt(attempt.node(), request, current.signal(), lease.deadline.leftMs(), () -> {}, () -> {});
+        double tookMs = Time.ms() - sentAt;
+        leaveOvertaken(attempt, current);
         if (lease.loseIfOtherCluster(renewed.clusterId)) {
             return;
         }
@@ -149,7 +192,7 @@ final class Keeper {
             lease.deadline.extend(sent);
             revision = renewed.revision == 0 ? Long.MAX_VALUE : renewed.revision;
             round = null;
-            schedule(sent);
+            schedule(sent, tookMs);
         }
         current.signal().abort(Errors.RELEASED);
         current.signal().close();

@@ -149,7 +149,7 @@ public final class Lease {
             rpc.config.observer().sessionOpened(rpc, lifetime);
         }
         deadline.schedule();
-        keeper.schedule(sent);
+        keeper.schedule(sent, 0);
     }
 
     /** Reads the clock, and reports whether the application can still use the session. */

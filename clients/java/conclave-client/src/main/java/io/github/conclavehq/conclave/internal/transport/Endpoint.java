@@ -20,6 +20,7 @@ import java.util.Collections;
 import java.util.List;
 import java.util.Objects;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.atomic.AtomicReference;
 import java.util.function.Supplier;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
@@ -52,6 +53,7 @@ public final class Endpoint {
     private final int port;
     private final @Nullable Supplier<SSLContext> tls;
     private final Threads threads;
+    private final AtomicReference<Double> renewalsDisconnectedAt = new AtomicReference<>(-Time.FOREVER);
     private @Nullable CompletableFuture<Void> lookup;
     private volatile List<InetAddress> addresses = List.of();
 
@@ -250,6 +252,13 @@ public final class Endpoint {
     void disconnect() {
         renewals.disconnect();
         calls.disconnect();
+    }
+
+    /** Makes later renewals use new connections, unless that has been done since a silence {@code began}. */
+    public void disconnectRenewals(double began) {
+        if (renewalsDisconnectedAt.getAndUpdate(last -> last < began ? Time.ms() : last) < began) {
+            renewals.disconnect();
+        }
     }
 
     public void close() {

@@ -40,8 +40,12 @@ public final class Endpoints {
     public void failOver(Endpoint failed) {
         failed.failedAt = Time.ms();
         if (all.size() > 1) {
-            move(failed, all.get((all.indexOf(failed) + 1) % all.size()));
+            move(failed, after(failed));
         }
+    }
+
+    public Endpoint after(Endpoint node) {
+        return all.get((all.indexOf(node) + 1) % all.size());
     }
 
     /** Gives up the connections to a silent node. A single endpoint may stand for several, so its waits move too. */

@@ -37,6 +37,10 @@ final class Pipeline {
     private static final int MAX_SILENT_PINGS = 3;
 
     private static final int MAX_IDLE_PINGS = 12;
+    /** The node closes a connection on which it has received nothing for 30 s. */
+    private static final double IDLE_PING_MS = 17_500;
+    /** A session's keeper notices if the connection of these is silent. */
+    private static final Set<String> CHECKED_BY_KEEPERS = Set.of("LeaseService/RenewLease", "LeaseService/WatchLease");
     /** A caller's timeout says nothing about the connection after a shorter silence. */
     private static final double SUSPECT_MS = 500;
 
@@ -65,6 +69,8 @@ final class Pipeline {
     private int idlePings;
     /** Since when something has been sent, and nothing received. */
     private double silentSince = Time.ms();
+
+    private double wroteAt = Time.ms();
 
     Pipeline(Endpoint node, Channel channel, String token, Threads threads) {
         this.node = node;
@@ -181,13 +187,17 @@ final class Pipeline {
     }
 
     private synchronized void tick() {
-        if (++silentPings > MAX_SILENT_PINGS) {
+        boolean expects = silentSince < Time.FOREVER
+                || open.values().stream()
+                        .anyMatch(each -> !CHECKED_BY_KEEPERS.contains(
+                                each.request.method().path()));
+        if (expects && ++silentPings > MAX_SILENT_PINGS) {
             end(new IOException("the connection is silent"));
         } else if (open.isEmpty() && ++idlePings > MAX_IDLE_PINGS) {
             retire();
         } else if (!closed.aborted()) {
             timer = threads.after(PING_MS, this::tick);
-            pingDue = true;
+            pingDue |= expects || Time.ms() - wroteAt > IDLE_PING_MS;
             flushLater();
         }
     }
@@ -221,7 +231,8 @@ final class Pipeline {
     /** Puts the requests that are ready into one frame, so that the node commits them together. */
     private byte[] nextFrame() {
         lastFrame++;
-        silentSince = Math.min(silentSince, Time.ms());
+        wroteAt = Time.ms();
+        silentSince = Math.min(silentSince, wroteAt);
         if (pingDue) {
             pingDue = false;
             return Frames.encode(List.of(), List.of());
