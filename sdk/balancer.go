@@ -20,7 +20,7 @@ var ErrNoInstance = errors.New("conclave: no instance of the service is serving"
 // service until the client is closed. Set its fields before the first call.
 //
 // While no instance is usable, it keeps using those whose sessions only expired: each for five minutes, or until
-// a connection to it fails or it leaves requests without a response for 5 s.
+// a connection to it fails.
 type Balancer struct {
 	// Zone, if set, gets all calls while one of its instances is usable and responds.
 	Zone string

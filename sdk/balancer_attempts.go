@@ -112,8 +112,6 @@ func (b *Balancer) request(ctx context.Context, address string) (end func(error)
 			b.instances.Responded(address, time.Since(began))
 		} else if failure, ok := errors.AsType[net.Error](err); !pastDeadline(ctx) && (!ok || !failure.Timeout()) {
 			b.instances.Withdraw(address)
-		} else {
-			b.instances.Abandoned(address, time.Now())
 		}
 	}
 }

@@ -208,8 +208,6 @@ func (p *policy) Pick(call balancer.PickInfo) (balancer.PickResult, error) {
 			p.pool.Responded(l.address, time.Since(began))
 		} else if code := status.Code(end.Err); code != codes.DeadlineExceeded && code != codes.Canceled {
 			p.pool.Withdraw(l.address)
-		} else {
-			p.pool.Abandoned(l.address, time.Now())
 		}
 	}}, nil
 }

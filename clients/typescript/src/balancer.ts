@@ -93,10 +93,7 @@ export class Balancer {
         this.#pool.responded(address, performance.now() - began);
         return response;
       } catch (error) {
-        if (init.signal?.aborted) {
-          this.#pool.abandoned(address, performance.now());
-          throw error;
-        }
+        if (init.signal?.aborted) throw error;
         this.#pool.withdraw(address);
         const { message, cause } = Object(error);
         if (message !== "fetch failed" || sourceFailed || !isFaultOf(new URL(target), cause)) throw error;

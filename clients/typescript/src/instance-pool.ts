@@ -18,8 +18,6 @@ const stallMarginMs = 50;
 const maxProbePauseMs = 30_000;
 /** Applies until the usual response time is known. */
 const firstPatienceMs = 1000;
-/** Ends the use of an expired instance. */
-const maxSilenceMs = 5000;
 const wakesPerChoice = 8;
 
 /** A tier is the sum of those of these that apply. Higher ones are better. */
@@ -36,21 +34,10 @@ class Peer {
   unanswered = 0;
   firstSent = 0;
   lastSent = 0;
-  /** The unanswered requests whose callers still wait. It is above 0 since `openSince`, and earlier for `waitedMs`. */
-  open = 0;
-  openSince = 0;
-  waitedMs = 0;
 
   reset(avoidedUntil?: number): void {
     this.avoidedUntil = avoidedUntil;
     this.unanswered = 0;
-    this.open = 0;
-    this.waitedMs = 0;
-  }
-
-  /** For how long requests have been open since its last response. */
-  silenceMs(now: number): number {
-    return this.waitedMs + (this.open > 0 ? now - this.openSince : 0);
   }
 
   /** Whether it gets requests only if no other address can. */
@@ -214,7 +201,7 @@ export class InstancePool {
     const skipped: Entry[] = [];
     try {
       for (let entry = home.draw(); entry; entry = home.draw()) {
-        if (entry.until <= now || (entry.until < Infinity && entry.peer.silenceMs(now) >= maxSilenceMs)) {
+        if (entry.until <= now) {
           this.#remove(entry);
         } else if (home === this.#active[entry.tier] && entry.peer.suspended(now, this.#patienceMs)) {
           entry.move(this.#resting[entry.tier]);
@@ -238,24 +225,13 @@ export class InstancePool {
     if (!peer) return;
     if (peer.avoidedUntil !== undefined) peer.avoidedUntil = now + avoidMs; // only this one finds out if it is back
     if (peer.unanswered++ === 0) peer.firstSent = now;
-    if (peer.open++ === 0) peer.openSince = now;
     peer.lastSent = now;
-  }
-
-  /** Records the timeout or cancellation of a request. */
-  abandoned(address: string, now: number): void {
-    const peer = this.#peers.get(address);
-    if (!peer?.open) return;
-    peer.waitedMs = peer.silenceMs(now);
-    peer.openSince = now;
-    peer.open--;
   }
 
   /** Undoes `sent` for a request that has failed otherwise than by a timeout or a cancellation. */
   withdraw(address: string): void {
     const peer = this.#peers.get(address);
     if (peer?.unanswered) peer.unanswered--;
-    if (peer?.open) peer.open--;
   }
 
   responded(address: string, tookMs: number): void {

@@ -12,8 +12,6 @@ const (
 	maxProbePause = 30 * time.Second
 	// firstPatience applies until the usual response time is known.
 	firstPatience = time.Second
-	// maxSilence ends the use of an expired instance.
-	maxSilence = 5 * time.Second
 )
 
 // peer is what a pool knows about an address.
@@ -32,19 +30,6 @@ type conduct struct {
 	avoidedUntil        time.Time
 	unanswered          int
 	firstSent, lastSent time.Time
-	// open counts the unanswered requests whose callers still wait. It has been above 0 since openSince, and before
-	// that for waited.
-	open      int
-	openSince time.Time
-	waited    time.Duration
-}
-
-// silence returns for how long requests have been open.
-func (c *conduct) silence(now time.Time) time.Duration {
-	if c.open == 0 {
-		return c.waited
-	}
-	return c.waited + now.Sub(c.openSince)
 }
 
 // suspended reports whether an address gets requests only if no other one can.
@@ -85,25 +70,14 @@ func (p *Pool) Sent(address string, now time.Time) {
 		if a.unanswered++; a.unanswered == 1 {
 			a.firstSent = now
 		}
-		if a.open++; a.open == 1 {
-			a.openSince = now
-		}
 		a.lastSent = now
-	}
-}
-
-// Abandoned records the timeout or cancellation of a request.
-func (p *Pool) Abandoned(address string, now time.Time) {
-	if a := p.peers[address]; a != nil && a.open > 0 {
-		a.waited, a.openSince = a.silence(now), now
-		a.open--
 	}
 }
 
 // Withdraw undoes Sent for a request that has failed otherwise than by a timeout or a cancellation.
 func (p *Pool) Withdraw(address string) {
 	if a := p.peers[address]; a != nil && a.unanswered > 0 {
-		a.unanswered, a.open = a.unanswered-1, max(a.open-1, 0)
+		a.unanswered--
 	}
 }
 

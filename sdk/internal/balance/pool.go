@@ -236,7 +236,7 @@ func (p *Pool) wake(now time.Time) {
 func (p *Pool) draw(set *weighted, now time.Time, eligible func(*conclavev1.Instance) bool) (e *entry) {
 	var skipped []*entry
 	for e = set.draw(); e != nil; e = set.draw() {
-		if !e.until.IsZero() && (!now.Before(e.until) || e.peer.silence(now) >= maxSilence) {
+		if !e.until.IsZero() && !now.Before(e.until) {
 			p.remove(e)
 		} else if set == &p.active[e.tier] && e.peer.suspended(now, p.patience()) {
 			set.remove(e)

@@ -198,38 +198,17 @@ var balancerCases = map[string]func(*rig){
 		r.reachesOnly(15, nil, "expired")
 	},
 
-	"Balancer/DropsAnExpiredInstanceThatHangs": func(r *rig) {
-		const silence = 5 * time.Second
+	// Nothing tells a slow endpoint from a paused instance, and no other instance is left.
+	"Balancer/KeepsASlowExpiredInstance": func(r *rig) {
 		lost := r.sessionOf(r.root, ttl)
 		expired := r.backend(lost, conclave.Instance{ID: "expired"})
 		r.reaches("expired", nil)
 		r.expire(lost)
 		r.synchronize(nil)
-		hold := func(with fields) *operation {
-			expired.paused.Store(true)
-			held, request := expired.held.Load(), r.requestWith(with)
-			r.until("the request's arrival", func() bool { return expired.held.Load() > held || request.ended() })
-			return request
-		}
-		// Neither the time after a caller has given up nor that before a response counts.
-		brief := fields{"timeout_ms": silence / 5}
-		hold(brief).fails()
-		r.elapse(silence)
-		slow := hold(nil)
-		r.elapse(silence * 2 / 5)
+		expired.paused.Store(true)
+		r.requestWith(fields{"timeout_ms": 6 * time.Second}).fails()
 		expired.paused.Store(false)
-		slow.ok()
-
-		// One request that is still open and two that have timed out add up.
-		hold(brief).fails()
-		hold(brief).fails()
-		open := hold(nil)
-		r.elapse(silence * 7 / 10)
-		held := expired.held.Load()
-		r.requestWith(brief).fails()
-		r.require(expired.held.Load() == held, "a request has reached an expired instance that hangs")
-		expired.paused.Store(false)
-		open.ok()
+		r.reachesOnly(3, nil, "expired")
 	},
 
 	// One successor registers before the expiry, and one after it. Neither is usable.

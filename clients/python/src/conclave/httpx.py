@@ -93,11 +93,9 @@ def _attempt(attempts: Attempts, request: httpx.Request) -> Iterator[httpx.Reque
     except (httpx.ConnectTimeout, httpx.NetworkError, httpx.RemoteProtocolError) as error:
         kind: Failure = "unsent" if isinstance(error, httpx.ConnectError) else "sent"
         attempts.failed("slow" if isinstance(error, httpx.ConnectTimeout) else kind, error)
-    except BaseException as error:
-        if isinstance(error, Exception) and not isinstance(error, httpx.TimeoutException):
+    except Exception as error:
+        if not isinstance(error, httpx.TimeoutException):
             attempts.withdraw()
-        else:
-            attempts.abandoned()
         raise
     else:
         attempts.succeeded()

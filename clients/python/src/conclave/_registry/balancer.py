@@ -154,11 +154,6 @@ class Attempts:
         with self._balancer._lock:
             self._balancer._pool.responded(self._address, now() - self._sent)
 
-    def abandoned(self) -> None:
-        """Records a timeout or a cancellation."""
-        with self._balancer._lock:
-            self._balancer._pool.abandoned(self._address, now())
-
     def withdraw(self) -> None:
         """Records a failure that says nothing about the instance."""
         with self._balancer._lock:

@@ -18,8 +18,6 @@ _STALL_MARGIN = 0.05
 _MAX_PROBE_PAUSE = 30.0
 _FIRST_PATIENCE = 1.0
 """Applies until the usual response time is known."""
-_MAX_SILENCE = 5.0
-"""Ends the use of an expired instance."""
 _WAKES_PER_CHOICE = 8
 
 _RANKS = {"warning": 0, "serving": 1}
@@ -39,17 +37,9 @@ class _Peer:
     unanswered: int = 0
     first_sent: float = 0
     last_sent: float = 0
-    open: int = 0
-    """Unanswered requests whose callers wait. Above 0 since `open_since`, and earlier for `waited`."""
-    open_since: float = 0
-    waited: float = 0
 
-    def reset(self, avoided_until: float | None = None) -> None:
-        self.avoided_until, self.unanswered, self.open, self.waited = avoided_until, 0, 0, 0
-
-    def silence(self, now: float) -> float:
-        """For how long requests have been open since its last response."""
-        return self.waited + (now - self.open_since if self.open else 0)
+    def reset(self) -> None:
+        self.avoided_until, self.unanswered = None, 0
 
     def suspended(self, now: float, patience: float) -> bool:
         """Whether it gets requests only if no other address can."""
@@ -200,7 +190,7 @@ class Pool:
         skipped: list[_Entry] = []
         try:
             while entry := home.draw():
-                if entry.until <= now or (entry.until < math.inf and entry.peer.silence(now) >= _MAX_SILENCE):
+                if entry.until <= now:
                     self._remove(entry)
                 elif home is self._active[entry.tier] and entry.peer.suspended(now, self._patience):
                     entry.move(self._resting[entry.tier])
@@ -222,19 +212,12 @@ class Pool:
                 peer.avoided_until = now + _AVOID_SECONDS
             if not peer.unanswered:
                 peer.first_sent = now
-            if not peer.open:
-                peer.open_since = now
-            peer.unanswered, peer.open, peer.last_sent = peer.unanswered + 1, peer.open + 1, now
-
-    def abandoned(self, address: str, now: float) -> None:
-        """Records the timeout or cancellation of a request."""
-        if (peer := self._peers.get(address)) and peer.open:
-            peer.waited, peer.open_since, peer.open = peer.silence(now), now, peer.open - 1
+            peer.unanswered, peer.last_sent = peer.unanswered + 1, now
 
     def withdraw(self, address: str) -> None:
         """Undoes `sent` for a request that has failed otherwise than by a timeout or a cancellation."""
         if (peer := self._peers.get(address)) and peer.unanswered:
-            peer.unanswered, peer.open = peer.unanswered - 1, max(peer.open - 1, 0)
+            peer.unanswered -= 1
 
     def responded(self, address: str, took: float) -> None:
         if peer := self._peers.get(address):
@@ -250,7 +233,7 @@ class Pool:
         if (peer := self._peers.get(address)) is None:
             return False
         first = peer.avoided_until is None
-        peer.reset(now + _AVOID_SECONDS)
+        peer.avoided_until, peer.unanswered = now + _AVOID_SECONDS, 0
         if peer.expired:
             self._remove(peer.expired)
         return first

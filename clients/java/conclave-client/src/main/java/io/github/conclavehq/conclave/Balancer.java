@@ -103,10 +103,8 @@ public final class Balancer {
             try {
                 return balanced.send(address, () -> pool.responded(address, Time.ms() - began));
             } catch (IOException e) {
-                if (balanced.hasResponse()) {
-                    throw e;
-                } else if (e instanceof HttpTimeoutException && !(e instanceof HttpConnectTimeoutException)) {
-                    pool.abandoned(address, Time.ms());
+                if (balanced.hasResponse()
+                        || (e instanceof HttpTimeoutException && !(e instanceof HttpConnectTimeoutException))) {
                     throw e;
                 }
                 followed.failed(address, e);
@@ -114,9 +112,6 @@ public final class Balancer {
                     throw e;
                 }
                 last = e;
-            } catch (InterruptedException e) {
-                pool.abandoned(address, Time.ms());
-                throw e;
             } catch (RuntimeException e) {
                 pool.withdraw(address);
                 throw e;

@@ -49,8 +49,6 @@ final class BalancedCalls implements LoadBalancerLifecycle<Object, Object, Servi
                 service.failed(address, error);
             } else if (causes(error).noneMatch(BalancedCalls::isTimeout)) {
                 service.pool().withdraw(address);
-            } else {
-                service.pool().abandoned(address, Time.ms());
             }
         });
     }

@@ -32,9 +32,6 @@ public final class InstancePool {
     /** Applies until the usual response time is known. */
     private static final double FIRST_PATIENCE_MS = 1000;
 
-    /** Ends the use of an expired instance. */
-    private static final double MAX_SILENCE_MS = 5000;
-
     private static final int WAKES_PER_CHOICE = 8;
 
     // A tier is the sum of those of these that apply. Higher ones are better.
@@ -77,22 +74,10 @@ public final class InstancePool {
         int unanswered;
         double firstSent;
         double lastSent;
-        /** The unanswered requests whose callers still wait. Above 0 since openSince, and earlier for waitedMs. */
-        int open;
-
-        double openSince;
-        double waitedMs;
 
         void reset() {
             unreachable = false;
             unanswered = 0;
-            open = 0;
-            waitedMs = 0;
-        }
-
-        /** Returns for how long requests have been open since its last response. */
-        double silenceMs(double now) {
-            return waitedMs + (open > 0 ? now - openSince : 0);
         }
 
         /** Reports whether it gets requests only if no other address can. */
@@ -117,11 +102,6 @@ public final class InstancePool {
             super(instance.weight);
             this.instance = instance;
             this.peer = peer;
-        }
-
-        /** Reports whether it has expired, and may no longer be used. */
-        boolean spent(double now) {
-            return until <= now || (until < Time.FOREVER && peer.silenceMs(now) >= MAX_SILENCE_MS);
         }
 
         void move(@Nullable WeightedSet<Entry> to) {
@@ -244,7 +224,7 @@ public final class InstancePool {
         }
         boolean allSuspended = sample.peer.suspended(now);
         return entries.values().stream()
-                .filter(entry -> entry.tier == sample.tier && !entry.spent(now) && eligible.test(entry.instance))
+                .filter(entry -> entry.tier == sample.tier && now < entry.until && eligible.test(entry.instance))
                 .filter(entry -> allSuspended || !entry.peer.suspended(now))
                 .map(entry -> entry.instance)
                 .toList();
@@ -288,7 +268,7 @@ public final class InstancePool {
         List<Entry> skipped = new ArrayList<>();
         Entry entry = home.draw();
         for (; entry != null; entry = home.draw()) {
-            if (entry.spent(now)) {
+            if (entry.until <= now) {
                 remove(entry);
             } else if (home == active.get(entry.tier) && entry.peer.suspended(now)) {
                 entry.move(resting.get(entry.tier));
@@ -310,18 +290,7 @@ public final class InstancePool {
         if (peer != null) {
             peer.avoidedUntil = now + AVOID_MS; // if it is unreachable, only this request finds out whether it is back
             peer.firstSent = peer.unanswered++ == 0 ? now : peer.firstSent;
-            peer.openSince = peer.open++ == 0 ? now : peer.openSince;
             peer.lastSent = now;
-        }
-    }
-
-    /** Records the timeout or cancellation of a request. */
-    public synchronized void abandoned(String address, double now) {
-        Peer peer = peers.get(address);
-        if (peer != null && peer.open > 0) {
-            peer.waitedMs = peer.silenceMs(now);
-            peer.openSince = now;
-            peer.open--;
         }
     }
 
@@ -330,7 +299,6 @@ public final class InstancePool {
         Peer peer = peers.get(address);
         if (peer != null && peer.unanswered > 0) {
             peer.unanswered--;
-            peer.open = Math.max(peer.open - 1, 0);
         }
     }
 
