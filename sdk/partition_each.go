@@ -32,15 +32,13 @@ const (
 // partition never overlap.
 //
 // When ctx ends, DoEach waits for all calls, leaves the group and returns nil. It fails with an error that matches
-// ErrLost if an administrator removes the member or an explicit session is lost. Without one, it joins again after an outage.
+// ErrLost if an administrator removes the member or an explicit session is lost. Without one, it joins again after an
+// outage, once all calls have returned.
 func (g *Group) DoEach(ctx context.Context, fn func(ctx context.Context, p Partition) error) error {
-	all := &partitionCalls{fn: fn, latest: make(map[int]chan struct{})}
+	all := &partitionCalls{fn: fn}
 	err := g.participate(ctx, func(m *membership) error {
 		return withOp((&dispatcher{membership: m, calls: all}).run(ctx), "work on the partitions of %q", g.name)
 	})
-	for _, done := range all.latest {
-		<-done
-	}
 	switch {
 	case ctx.Err() != nil && !grant.UnderLostGrant(ctx):
 		return nil
@@ -54,8 +52,6 @@ func (g *Group) DoEach(ctx context.Context, fn func(ctx context.Context, p Parti
 type partitionCalls struct {
 	fn  func(context.Context, Partition) error
 	ran atomic.Bool
-	// latest has the end of the last runner of each partition. That of a lost session may still be running.
-	latest map[int]chan struct{}
 }
 
 // dispatcher starts, stops and yields the partitions of one membership. Only its runners use other goroutines.
@@ -74,7 +70,7 @@ type dispatcher struct {
 	revision int64
 }
 
-// run returns when the calls have ended, or the session has.
+// run returns when all calls have ended, also if the session is lost.
 func (d *dispatcher) run(ctx context.Context) error {
 	work, stop := grant.Within(ctx, d.session.lease.Ctx)
 	defer stop()
@@ -100,7 +96,7 @@ func (d *dispatcher) run(ctx context.Context) error {
 	if pause.For(busy, leaveTogether) && d.held.Err() == nil {
 		d.leaveGradually(busy)
 	}
-	<-busy.Done()
+	d.runners.Wait() // the next membership could be given a partition that is still running
 	return err
 }
 
@@ -174,32 +170,21 @@ func (d *dispatcher) yieldUntilChanged(ctx context.Context, version *grant.Grant
 	}
 }
 
-// start starts the runner of a partition. For a surplus one, that only waits for its predecessor.
+// start starts the runner of a partition. One that is surplus, or comes during a stop, ends at once.
 func (d *dispatcher) start(p Partition) {
 	kept, stop := context.WithCancelCause(context.Background())
-	if d.surplus[p.Number] {
-		stop(ErrPartitionsChanged)
+	d.owned[p.Number] = stop
+	if d.surplus[p.Number] || d.work.Err() != nil {
+		d.ended <- p
+		return
 	}
-	previous, done := d.calls.latest[p.Number], make(chan struct{})
-	d.owned[p.Number], d.calls.latest[p.Number] = stop, done
 	m := *d.membership
-	run := func() {
-		defer func() {
-			close(done)
-			d.ended <- p
-		}()
-		if previous != nil {
-			<-previous
-		}
+	d.runners.Go(func() {
+		defer func() { d.ended <- p }()
 		ctx, unwatch := grant.Within(d.work, kept)
 		defer unwatch()
 		m.repeat(ctx, p, d.calls)
-	}
-	if d.work.Err() == nil {
-		d.runners.Go(run)
-	} else { // it calls nothing, and the runners are being waited for
-		go run()
-	}
+	})
 }
 
 // repeat calls the function of a partition until ctx ends.

@@ -15,22 +15,17 @@ const steadyMs = 10_000;
 /** How long a stopping member waits for all calls, before it yields partitions one by one. */
 const leaveTogetherMs = 200;
 
-/** What the memberships of one `runEach` share. */
-export interface Calls {
-  work(partition: Partition): unknown;
-  /** The last runner of each partition. That of a lost session may still be running. */
-  latest: Map<number, Promise<void>>;
-}
-
 /** Starts, stops and yields the partitions of one membership. */
 export class Dispatcher {
   readonly #member: Member;
   readonly #code: Code;
-  readonly #calls: Calls;
+  readonly #work: (partition: Partition) => unknown;
   /** Stops all calls. */
   readonly #halt = new Scope();
   /** The scope that stops each runner. */
   readonly #owned = new Map<number, Scope>();
+  /** The end of the last runner of each partition. */
+  readonly #runners = new Map<number, Promise<void>>();
   #surplus = new Map<number, bigint>();
   #ended: [number, bigint][] = [];
   #wake: Scope | undefined;
@@ -41,13 +36,13 @@ export class Dispatcher {
   /** The error of a callback that no restart can fix. */
   #failure: End;
 
-  constructor(member: Member, code: Code, calls: Calls) {
+  constructor(member: Member, code: Code, work: (partition: Partition) => unknown) {
     this.#member = member;
     this.#code = code;
-    this.#calls = calls;
+    this.#work = work;
   }
 
-  /** Ends when the calls have ended, or the session has. It rejects at a loss or a stop. */
+  /** Ends when all calls have ended, also if the session is lost. It rejects at a loss or a stop. */
   async run(): Promise<End> {
     const { lease } = this.#member;
     const first = await this.#member.read(this.#code.wait, { membership: true });
@@ -60,10 +55,10 @@ export class Dispatcher {
     this.#halt.abort(error);
 
     using busy = new Scope(lease.lifetime);
-    void Promise.all([...this.#owned.keys()].map((number) => this.#calls.latest.get(number))).then(() => busy.abort());
+    const idle = Promise.all(this.#runners.values()).then(() => busy.abort());
     await pause(leaveTogetherMs, { signal: busy });
     if (!busy.aborted && !held.lifetime.aborted) await this.#leaveGradually(busy).catch(() => {}); // the leave gives up all
-    await pause(Infinity, { signal: busy });
+    await idle; // the next membership could be given a partition that is still running
     if (this.#failure) return this.#failure;
     throw error;
   }
@@ -111,17 +106,17 @@ export class Dispatcher {
     if (!hasReason(lifetime.reason, "PARTITIONS_CHANGED")) throw lifetime.reason;
   }
 
-  /** Starts the runner of a partition. It calls nothing before its predecessor has ended. */
+  /** Starts the runner of a partition. It calls nothing before the whole share has been applied. */
   #start(number: number, token: bigint): void {
     const stop = new Scope(this.#halt);
-    const runner = Promise.resolve(this.#calls.latest.get(number)).then(async () => {
+    const runner = Promise.resolve().then(async () => {
       await this.#repeat(number, token, stop);
       stop[Symbol.dispose]();
       this.#ended.push([number, token]);
       this.#wake?.abort(null);
     });
     this.#owned.set(number, stop);
-    this.#calls.latest.set(number, runner);
+    this.#runners.set(number, runner);
   }
 
   async #repeat(number: number, token: bigint, signal: Scope): Promise<void> {
@@ -151,7 +146,7 @@ export class Dispatcher {
     });
     this.#code.ran = true;
     const block = new Block(lease, grant, partition);
-    const ending = await this.#code.inCaller(() => block.run(() => this.#calls.work(partition), observed));
+    const ending = await this.#code.inCaller(() => block.run(() => this.#work(partition), observed));
     const loss = partition.held ? undefined : grant.lifetime.reason;
     const failure = ending.type === "returned" || causedBy(ending.error, stop) ? undefined : ending;
     unfollow();

@@ -9,7 +9,7 @@ import type { Lease } from "./lease/lease.js";
 import type { Leases } from "./lease/leases.js";
 import { type Assignment, type Code, type End, type Join, Member } from "./member.js";
 import { checkOptions, knownOptions } from "./options.js";
-import { type Calls, Dispatcher } from "./partition-each.js";
+import { Dispatcher } from "./partition-each.js";
 import { type Ownership, observeOwners } from "./partition-owners.js";
 import type { SessionOptions } from "./session.js";
 import { type Partition, Share } from "./share.js";
@@ -65,18 +65,13 @@ export class Partitions {
    * Joins the group, and calls `work` for each partition that this member owns. A rebalance aborts the `signal` of only
    * the partitions that move, and each moves once its own call has ended. If `work` returns or throws before its signal,
    * its error is logged, and it is called again after a backoff of up to 10 s. Two calls for one partition never overlap.
-   * It joins again after a lost session. It leaves and ends when the signal aborts or the client closes, and rejects
-   * with a `LostError` if an administrator removes the member.
+   * After a lost session, it joins again once all calls have ended. It leaves and ends when the signal aborts or the
+   * client closes, and rejects with a `LostError` if an administrator removes the member.
    */
   async runEach(work: (partition: Partition) => unknown, options: PartitionsRunOptions = {}): Promise<void> {
     checkOptions("partitions.runEach", options, knownOptions.partitionsRun);
     checkFunction("the callback", work);
-    const calls: Calls = { work, latest: new Map() };
-    try {
-      await this.#takePart(options, (member, code) => new Dispatcher(member, code, calls).run());
-    } finally {
-      await Promise.all(calls.latest.values());
-    }
+    await this.#takePart(options, (member, code) => new Dispatcher(member, code, work).run());
   }
 
   /** Returns the partition of a key, which is the same in every client. It sends nothing. */

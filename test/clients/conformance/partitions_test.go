@@ -63,12 +63,25 @@ var partitionCases = map[string]func(*rig){
 		leave := r.joinRival(4, 1)
 		r.awaitRival("2")
 		leave()
-		r.startsAfterItsSlowCall(each, 2, 3, func(token int64) bool { return token == before[3] })
+		r.require(each.event("started").Job == 2, "a partition runs twice at once")
+		r.elapse(500 * time.Millisecond)
+		_, arrived := r.driver.take(each.id, "started")
+		r.require(arrived != nil, "a partition runs twice at once")
+		r.do("resume", fields{"of": each})
+		r.require(each.starts(1)[3] == before[3], "the slow partition does not start again with its token")
 	},
+	// A member that joined sooner would be given a partition that it cannot run.
 	"Partitions/LostSession": func(r *rig) {
 		each, before := r.each(2, fields{"slow": 1})
+		joins := r.Count("JoinGroup")
 		r.revoke(r.members()[0].Lease)
-		r.startsAfterItsSlowCall(each, 0, 1, func(token int64) bool { return token > before[1] })
+		each.event("ended")
+		r.elapse(4 * time.Second) // closing a session waits up to 2 s for its blocks
+		r.require(r.Count("JoinGroup") == joins, "the member has joined again while a call was running")
+		r.do("resume", fields{"of": each})
+		for partition, token := range each.starts(2) {
+			r.require(token > before[partition], "partition %d starts again with token %d", partition, token)
+		}
 	},
 	"Partitions/CutOff": func(r *rig) {
 		each, _ := r.each(4, fields{"ttl_ms": ttl})
@@ -178,17 +191,6 @@ func (o *operation) starts(n int) map[int64]int64 {
 	}
 	o.require(len(tokens) == n, "a partition was started twice")
 	return tokens
-}
-
-// startsAfterItsSlowCall requires that one partition starts again now, and another only once its earlier call has ended.
-func (r *rig) startsAfterItsSlowCall(each *operation, other, slow int64, valid func(token int64) bool) {
-	r.require(each.event("started").Job == other, "a partition runs twice at once")
-	r.elapse(500 * time.Millisecond)
-	_, arrived := r.driver.take(each.id, "started")
-	r.require(arrived != nil, "a partition runs twice at once")
-	r.do("resume", fields{"of": each})
-	start := each.event("started")
-	r.require(start.Job == slow && valid(start.Token), "partition %d starts with token %d", start.Job, start.Token)
 }
 
 // weigh sets the weight with which the driver joins.

@@ -38,12 +38,13 @@ class Calls:
     def __init__(self, spawn: Spawn) -> None:
         self.spawn = spawn
         self.latest: dict[int, Signal] = {}
-        """The end of the last runner of each partition. That of a lost session may still be running."""
+        """The end of the last runner of each partition."""
         self.failure: BaseException | None = None
         """What a call has raised that no restart can fix, such as SystemExit."""
         self.failed = Signal()
 
     async def wait(self) -> None:
+        """Also waits for the calls of a dispatcher that an exception such as KeyboardInterrupt has ended."""
         for done in self.latest.values():
             if not done.fired:
                 await until((done,))
@@ -69,7 +70,7 @@ class Dispatcher:
         self._revision = 0
 
     async def run(self) -> Error | None:
-        """Ends when the calls have ended, or the session has. Returns the setback, if it was one."""
+        """Ends when all calls have ended, also if the session is lost. Returns the setback, if any."""
         member = self._member
         try:
             await member.wait(partial(interruptible, self._follow, self._halt, self._calls.failed))
@@ -102,7 +103,7 @@ class Dispatcher:
         if not await until((idle, lease.ended), _LEAVE_TOGETHER) and self._held.alive():
             with suppress(Error):  # the leave gives up all partitions
                 await interruptible(partial(self._follow, leaving=True), idle, lease.ended)
-        await until((idle, lease.ended))
+        await until((idle,))  # the next membership could be given a partition that is still running
 
     async def _follow(self, leaving: bool = False) -> None:
         """Applies each share, until it is interrupted or a request fails."""
@@ -156,22 +157,20 @@ class Dispatcher:
         return f"partition {partition} of group {self._member.name!r}"
 
     def _start(self, partition: int, token: int) -> None:
-        """Starts the runner of a partition. For a surplus one, it only waits for its predecessor."""
-        stop, done = Signal(), self._calls.latest.setdefault(partition, _ENDED)
+        """Starts the runner of a partition. One that is surplus ends at once."""
+        stop, done = Signal(), _ENDED
         if partition not in self._surplus:
-            runner = partial(self._repeat, partition, token, stop, done)
-            done = self._calls.latest[partition] = self._calls.spawn(runner)
-        self._owned[partition] = stop
+            done = self._calls.spawn(partial(self._repeat, partition, token, stop))
+        self._owned[partition], self._calls.latest[partition] = stop, done
         done.subscribe(partial(self._note_end, partition, token))
 
     def _note_end(self, partition: int, token: int) -> None:
         self._ended.append((partition, token))
         self._wake.fire()
 
-    async def _repeat(self, partition: int, token: int, stop: Signal, previous: Signal) -> None:
+    async def _repeat(self, partition: int, token: int, stop: Signal) -> None:
         unsubscribe, backoff = self._halt.subscribe(lambda: stop.fire(self._halt.error)), Backoff()
         try:
-            await until((previous,))
             while not stop.fired:
                 began = now()
                 await self._call(partition, token, stop)

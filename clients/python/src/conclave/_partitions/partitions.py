@@ -65,8 +65,8 @@ class Partitions:
         `work` must return when `partition.lost` is set. A rebalance sets that only for the partitions that
         move, and each moves once its own call has ended. If `work` returns or raises before that, its error
         is logged, and it is called again after a backoff of up to 10 s. Two calls for one partition never
-        overlap. After a lost session or an outage, `run_each` joins again. It returns after `stop`, and
-        raises Lost if an administrator removes the member.
+        overlap. After a lost session or an outage, `run_each` joins again once all calls have ended. It
+        returns after `stop`, and raises Lost if an administrator removes the member.
         """
         if inspect.iscoroutinefunction(work):
             raise TypeError("work is a coroutine function; use conclave.aio.Client")

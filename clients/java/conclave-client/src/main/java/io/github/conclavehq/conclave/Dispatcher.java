@@ -33,9 +33,12 @@ final class Dispatcher {
     private static final CompletableFuture<?> ENDED = CompletableFuture.completedFuture(null);
 
     private final Member member;
-    private final Calls calls;
+    private final Membership loop;
+    private final Task<Partition, ?, ?> work;
     /** The signal that stops each runner. */
     private final Map<Integer, Signal> owned = new HashMap<>();
+    /** The end of the last runner of each partition. */
+    private final Map<Integer, CompletableFuture<?>> runners = new HashMap<>();
 
     private final Queue<Wire.PartitionRange> ended = new ConcurrentLinkedQueue<>();
     private volatile CompletableFuture<@Nullable Void> wake = new CompletableFuture<>();
@@ -47,31 +50,18 @@ final class Dispatcher {
 
     private final Wire.Group first;
 
-    /**
-     * What the memberships of one loop share. {@code latest} has the end of the last runner of each partition. That of a
-     * lost session may still be running.
-     */
-    record Calls(Membership loop, Task<Partition, ?, ?> work, Map<Integer, CompletableFuture<?>> latest) {
-        Calls(Membership loop, Task<Partition, ?, ?> work) {
-            this(loop, work, new HashMap<>());
-        }
-
-        void await() {
-            Threads.join(Threads.all(latest.values()), Time.FOREVER);
-        }
-    }
-
-    Dispatcher(Member member, Calls calls) {
+    Dispatcher(Member member, Membership loop, Task<Partition, ?, ?> work) {
         this.member = member;
-        this.calls = calls;
-        first = member.read(0, calls.loop.stop);
+        this.loop = loop;
+        this.work = work;
+        first = member.read(0, loop.stop);
         held = member.admit(first.members.get(0), 1);
     }
 
-    /** Throws why it has to stop, once the calls have ended or the session has. */
+    /** Throws why it has to stop, once all calls have ended, also if the session is lost. */
     void run() {
         Consumer<ConclaveException> halt = held.signal::abort;
-        calls.loop.stop.listen(halt);
+        loop.stop.listen(halt);
         try {
             member.lease().grants.confirm(List.of(held), held.signal, Time.FOREVER); // the response may be late
             follow(first, held.signal);
@@ -81,16 +71,16 @@ final class Dispatcher {
             }
             throw e;
         } finally {
-            calls.loop.stop.remove(halt);
-            halt.accept(Errors.of(Reason.STOPPED, calls.loop + " is stopping"));
+            loop.stop.remove(halt);
+            halt.accept(Errors.of(Reason.STOPPED, loop + " is stopping"));
             awaitCalls();
         }
     }
 
     private void awaitCalls() {
+        CompletableFuture<?> idle = Threads.all(runners.values());
         try (Signal busy = new Signal(member.lease().lifetime)) {
-            Threads.all(owned.keySet().stream().map(calls.latest::get).toList())
-                    .thenRun(() -> busy.abort(Errors.RELEASED));
+            idle.thenRun(() -> busy.abort(Errors.RELEASED));
             busy.pause(LEAVE_TOGETHER_MS);
             try {
                 if (!busy.aborted() && held.held()) {
@@ -98,10 +88,10 @@ final class Dispatcher {
                     follow(member.read(revision, busy), busy);
                 }
             } catch (ConclaveException e) { // the leave gives up all partitions
-                calls.loop.rpc.log.debug(calls.loop + " yields no more partitions: " + e.getMessage());
+                loop.rpc.log.debug(loop + " yields no more partitions: " + e.getMessage());
             }
-            busy.pause(Time.FOREVER);
         }
+        Threads.join(idle, Time.FOREVER); // the next membership could be given a partition that is still running
     }
 
     /** Applies each share, until the signal aborts or a request fails. */
@@ -157,24 +147,21 @@ final class Dispatcher {
         }
     }
 
-    /** Starts the runner of a partition, unless it has one. For a surplus one, it only waits for its predecessor. */
+    /** Starts the runner of a partition, unless it has one. One that is surplus ends at once. */
     private void start(int number, long token) {
         if (owned.containsKey(number)) {
             return;
         }
         Signal stop = new Signal(held.signal);
-        CompletableFuture<?> previous = calls.latest.computeIfAbsent(number, none -> ENDED);
+        CompletableFuture<?> done = ENDED;
         if (!surplus.containsKey(number)) {
-            Runnable runner = () -> {
-                Threads.join(previous, Time.FOREVER);
-                repeat(number, token, stop);
-            };
             String name = "conclave partition " + number + " of " + member.group();
-            calls.latest.put(
-                    number, CompletableFuture.runAsync(runner, task -> new Thread(null, task, name, 0, false).start()));
+            done = CompletableFuture.runAsync(
+                    () -> repeat(number, token, stop), task -> new Thread(null, task, name, 0, false).start());
         }
         owned.put(number, stop);
-        calls.latest.get(number).whenComplete((none, error) -> {
+        runners.put(number, done);
+        done.whenComplete((none, error) -> {
             ended.add(new Wire.PartitionRange().first(number).last(number).token(token));
             wake.complete(null);
         });
@@ -197,7 +184,6 @@ final class Dispatcher {
     }
 
     private void call(Partition partition, Signal stop) {
-        Membership loop = calls.loop;
         Rpc rpc = loop.rpc;
         GrantState state = partition.state;
         Consumer<ConclaveException> signal = state.signal::abort;
@@ -208,7 +194,7 @@ final class Dispatcher {
         Observed observed = Observed.start(rpc, ClientObserver.Type.BLOCK, partition.name(), partition.kind);
         Ending<?> ending;
         try {
-            ending = Ending.run(partition, observed.around(calls.work));
+            ending = Ending.run(partition, observed.around(work));
             loop.ran = true;
         } catch (ConclaveException e) { // the signal has come before its start
             ending = new Ending<>(null, e, false, null);

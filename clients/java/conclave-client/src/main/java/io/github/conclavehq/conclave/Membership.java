@@ -28,7 +28,7 @@ public final class Membership extends Loop {
     /** One of the two is set. */
     private final @Nullable Task<Share, ?, ?> work;
 
-    private final Dispatcher.@Nullable Calls calls;
+    private final @Nullable Task<Partition, ?, ?> each;
     private double quotaWaitMs = QUOTA_WAIT_MS;
     volatile boolean ran;
     volatile @Nullable Throwable failure;
@@ -43,22 +43,12 @@ public final class Membership extends Loop {
         this.group = group;
         this.settings = settings;
         this.work = work;
-        calls = each == null ? null : new Dispatcher.Calls(this, each);
+        this.each = each;
     }
 
     @Override
     @Nullable
     Throwable run() {
-        try {
-            return rejoin();
-        } finally {
-            if (calls != null) {
-                calls.await();
-            }
-        }
-    }
-
-    private @Nullable Throwable rejoin() {
         for (Backoff backoff = new Backoff(); !stop.aborted(); stop.pause(backoff.next(0))) {
             double began = Time.ms();
             try {
@@ -90,8 +80,8 @@ public final class Membership extends Loop {
         try {
             Member member = new Member(group, lease);
             member.join(stop);
-            if (calls != null) {
-                new Dispatcher(member, calls).run();
+            if (each != null) {
+                new Dispatcher(member, this, each).run();
             }
             while (work != null && serve(member, read(member))) {
                 stop.check();

@@ -90,7 +90,8 @@ public final class Partitions {
      * Joins the group, and runs code on a thread of its own for each partition that this member owns. A rebalance signals
      * only the partitions that move, and each moves once its own code has ended. If the code returns or fails without a
      * signal, its exception is logged, and it runs again after a backoff of up to 10 s. It never runs twice at once for
-     * one partition. The loop joins again after an outage, and fails if an administrator removes the member.
+     * one partition. After an outage, the loop joins again once the code of all partitions has ended. It fails if an
+     * administrator removes the member.
      */
     public Membership startEach(Action<Partition, ?> work) {
         return startEachCalling(Ending.taskOf(work));
