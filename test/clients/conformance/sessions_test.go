@@ -100,20 +100,25 @@ var sessionCases = map[string]func(*rig){
 		lock := r.start("lock", fields{"name": "m", "ttl_ms": ttl})
 		r.waiters("m", 1)
 		r.until("a renewal", func() bool { return len(r.Calls("RenewLease")) > 0 })
-		waits, before := r.Count("AcquireMutex"), r.Count("RenewLease")
-		var first atomic.Pointer[proxy.Call]
+		waits := r.Count("AcquireMutex")
+		var slow, next atomic.Pointer[proxy.Call]
 		r.Handle("RenewLease", func(c *proxy.Call) {
-			if first.CompareAndSwap(nil, c) {
+			res := c.Fetch()
+			switch {
+			case res.Message == nil: // the token has expired
+			case slow.CompareAndSwap(nil, c):
 				r.elapse(slowness)
-			} else if c.Arrived.Sub(first.Load().Arrived) < slowness {
+			case !c.Request.(*conclavev1.RenewLeaseRequest).GetRoutine():
 				c.Hang()
+			default:
+				next.CompareAndSwap(nil, c)
 			}
-			c.Pass()
+			c.Reply(res)
 		})
-		r.until("a retry and the next renewal", func() bool { return r.Count("RenewLease") >= before+3 })
-		lock.never("lost")
-		r.require(r.Count("AcquireMutex") == waits, "the wait was moved")
-		gap := r.Calls("RenewLease")[before+2].Arrived.Sub(first.Load().Arrived)
+		r.until("a slow renewal", func() bool { return slow.Load() != nil })
+		r.until("the next renewal", func() bool { return next.Load() != nil })
+		r.require(!lock.ended() && r.Count("AcquireMutex") == waits, "the wait was moved")
+		gap := next.Load().Arrived.Sub(slow.Load().Arrived)
 		r.require(gap > ttl*4/10, "the next renewal followed after %v", gap)
 	},
 
