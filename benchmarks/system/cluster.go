@@ -148,10 +148,7 @@ func (c *Cluster) Reset(ctx context.Context) error {
 
 // Stop ends all nodes. It fails when one had to be killed.
 func (c *Cluster) Stop() error {
-	var failures []error
-	for _, group := range c.groups {
-		failures = append(failures, setQuota(group, -1))
-	}
+	failures := []error{c.LiftCPULimit()}
 	if c.system.Name() == (Etcd{}).Name() && len(c.running) > 1 {
 		// Its leader would wait 7 s for a successor among nodes that are stopping too.
 		for _, p := range c.running {

@@ -24,6 +24,14 @@ func (c *Cluster) LimitCPU(percent int) error {
 	return nil
 }
 
+// LiftCPULimit undoes LimitCPU.
+func (c *Cluster) LiftCPULimit() (err error) {
+	for _, group := range c.groups {
+		err = errors.Join(err, setQuota(group, -1))
+	}
+	return err
+}
+
 // setQuota sets a group's microseconds of CPU time in every 100 ms. A quota of -1 removes the limit.
 func setQuota(group string, quota int) error { return setControl(group, "cpu.cfs_quota_us", quota) }
 

@@ -25,7 +25,7 @@ type registrant interface {
 }
 
 func (s conclaveSession) register(ctx context.Context, id string) error {
-	_, err := s.s.Register(ctx, conclave.Instance{Service: service, ID: id, Address: "10.0.0.1:80"})
+	_, err := s.s.Register(ctx, conclave.Instance{Service: service, ID: id, Address: instanceAddress})
 	return err
 }
 
@@ -77,7 +77,7 @@ func (z zooKeeperClient) Session(_ context.Context, ttl time.Duration) (Session,
 }
 
 func (z zooKeeperSession) register(_ context.Context, id string) error {
-	_, err := z.conn.Create("/"+service+"/"+id, []byte("10.0.0.1:80"), zk.FlagEphemeral, zk.WorldACL(zk.PermAll))
+	_, err := z.conn.Create("/"+service+"/"+id, []byte(instanceAddress), zk.FlagEphemeral, zk.WorldACL(zk.PermAll))
 	return err
 }
 

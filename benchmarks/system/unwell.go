@@ -36,6 +36,16 @@ func (c *Cluster) Throttle(ctx context.Context, node int) (err error) {
 	return err
 }
 
+// Pause stops all nodes for a while.
+func (c *Cluster) Pause(ctx context.Context, d time.Duration) (err error) {
+	for _, process := range c.running {
+		err = errors.Join(err, process.Signal(syscall.SIGSTOP))
+		defer func() { err = errors.Join(err, process.Signal(syscall.SIGCONT)) }()
+	}
+	pause.For(ctx, d)
+	return err
+}
+
 // DelayLinks delays what the other nodes send to a node. The layout must have a RoundTrip.
 func (c *Cluster) DelayLinks(ctx context.Context, node int, delay time.Duration) error {
 	for _, p := range c.proxies {

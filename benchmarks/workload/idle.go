@@ -13,7 +13,7 @@ import (
 func idle(nodes int) Workload {
 	w := Workload{
 		Name: "idle", Title: "An idle node", Nodes: nodes, Duration: 15 * time.Second, Run: runIdle,
-		Figures: []Figure{extra("idle_mib", "memory", "MiB"), extra("idle_cpu_percent", "CPU", "%")},
+		Figures: []Figure{extra("idle_mib", "memory", "MiB"), extra("anonymous_mib", "anonymous memory", "MiB"), extra("idle_cpu_percent", "CPU", "%")},
 	}
 	if nodes == 1 {
 		w.Figures = append(w.Figures, extra("program_mb", "stripped binary; for etcd, with etcdctl and etcdutl", "MB"))
@@ -37,12 +37,14 @@ func runIdle(ctx context.Context, b *Bench) error {
 	b.Start(ctx)
 	<-b.Done()
 	size, err := b.Cluster.ProgramSize()
+	anonymous, unread := b.Cluster.Anonymous()
+	b.Extra["anonymous_mib"] = mib(anonymous)
 	seconds := b.Duration.Seconds()
 	b.Extra["program_mb"] = float64(size) / 1e6
 	b.Extra["idle_mib"] = mib(used[1].Resident)
 	b.Extra["idle_cpu_percent"] = (cpu[1] - cpu[0]).Seconds() / seconds * 100
 	b.Extra["wakeups_per_second"] = float64(used[1].Wakeups-used[0].Wakeups) / seconds
-	return errors.Join(err, errors.Join(failed[0][:]...), errors.Join(failed[1][:]...))
+	return errors.Join(err, unread, errors.Join(failed[0][:]...), errors.Join(failed[1][:]...))
 }
 
 func mib(bytes int64) float64 { return float64(bytes) / (1 << 20) }

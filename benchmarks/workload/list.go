@@ -8,7 +8,8 @@ func All() []Workload {
 		network(), puts(1), gets(), transactions(), mutexes(), elections(), recipes(), leases(), watches(),
 		puts(3), etcdClients(), peers(), clients(), java(), languages(), bounds(), scaling(), dnsQueries(), jobQueues(), djangoTasks(), takeovers(), presence(),
 		placements(), quotas(),
-		[]Workload{removal(), idle(1), idle(3), growth(), backup(), manySessions(), heartbeats()},
+		[]Workload{removal(), idle(1), idle(3), growth(), backup(), shellLock(), manySessions()},
+		heartbeats(), instances(),
 	)
 }
 

@@ -4,10 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"sync/atomic"
+	"os"
+	"runtime"
 	"time"
-
-	"golang.org/x/sync/errgroup"
 
 	"github.com/conclavehq/conclave/benchmarks/system"
 )
@@ -30,17 +29,6 @@ func manySessions() Workload {
 	}
 }
 
-// heartbeats gives each session a client and connections of its own, as the instances of services have.
-func heartbeats() Workload {
-	w := manySessions()
-	w.Name, w.Title = "heartbeats", "3,000 clients with one session each, TTL of 10 s, 3 nodes"
-	w.Nodes, w.Size, w.Duration = 3, 3000, 10*time.Second
-	w.Run = func(ctx context.Context, b *Bench) error {
-		return b.withClients(ctx, b.Size, func() error { return runSessions(ctx, b, 10*time.Second) })
-	}
-	return w
-}
-
 func runSessions(ctx context.Context, b *Bench, ttl time.Duration) error {
 	began := time.Now()
 	all, err := makeSessions(ctx, b, b.Size, ttl)
@@ -50,42 +38,43 @@ func runSessions(ctx context.Context, b *Bench, ttl time.Duration) error {
 	b.Extra["created_per_second"] = float64(len(all)) / time.Since(began).Seconds()
 	b.Say("%d sessions after %s", len(all), time.Since(began).Round(time.Second))
 
-	var used [2]system.Usage
-	var failed [2]error
-	b.Opened = func() { used[0], failed[0] = b.Cluster.Usage() }
-	b.Closed = func() { used[1], failed[1] = b.Cluster.Usage() }
-	b.Start(ctx)
-	<-b.Done()
-	if err := errors.Join(failed[:]...); err != nil {
-		return err
-	}
+	err = b.measureRest(ctx)
 	b.Extra["sessions"] = float64(len(all))
 	b.Extra["sessions_lost"] = float64(system.CountLost(all))
-	b.Extra["server_cores"] = (used[1].CPU - used[0].CPU).Seconds() / b.Duration.Seconds()
-	b.Extra["resident_mib"] = mib(used[1].Resident)
-	return nil
+	return err
+}
+
+// measureRest records what the nodes and the clients use during a window in which they only renew.
+func (b *Bench) measureRest(ctx context.Context) error {
+	var nodes [2]system.Usage
+	var clients [2]time.Duration
+	var failed error
+	sample := func(i int) func() {
+		return func() {
+			var err1, err2 error
+			nodes[i], err1 = b.Cluster.Usage()
+			clients[i], err2 = system.ProcessCPU(os.Getpid())
+			failed = errors.Join(failed, err1, err2)
+		}
+	}
+	b.Opened, b.Closed = sample(0), sample(1)
+	runtime.GC() // the clients of earlier runs, whose collection would count here
+	b.Start(ctx)
+	<-b.Done()
+	b.Extra["server_cores"] = (nodes[1].CPU - nodes[0].CPU).Seconds() / b.Duration.Seconds()
+	b.Extra["client_cores"] = (clients[1] - clients[0]).Seconds() / b.Duration.Seconds()
+	b.Extra["resident_mib"] = mib(nodes[1].Resident)
+	return failed
 }
 
 // makeSessions makes them many at a time. They are not closed: the cluster they
 // live in is thrown away.
 func makeSessions(ctx context.Context, b *Bench, n int, ttl time.Duration) ([]system.Session, error) {
 	all := make([]system.Session, n)
-	var next atomic.Int64
-	group, ctx := errgroup.WithContext(ctx)
-	for range sessionMakers {
-		group.Go(func() error {
-			for {
-				i := int(next.Add(1)) - 1
-				if i >= n {
-					return nil
-				}
-				s, err := b.Client(i).Session(ctx, ttl)
-				if err != nil {
-					return fmt.Errorf("session %d: %w", i, err)
-				}
-				all[i] = s
-			}
-		})
-	}
-	return all, group.Wait()
+	return all, inParallel(ctx, sessionMakers, n, func(ctx context.Context, i int) (err error) {
+		if all[i], err = b.Client(i).Session(ctx, ttl); err != nil {
+			return fmt.Errorf("session %d: %w", i, err)
+		}
+		return nil
+	})
 }

@@ -79,9 +79,13 @@ func (s *stage) until(met func() (bool, error)) error {
 
 // parallel calls do for 0 to n-1 from 64 callers, and stops at the first error.
 func parallel(ctx context.Context, n int, do func(ctx context.Context, i int) error) error {
+	return inParallel(ctx, 64, n, do)
+}
+
+func inParallel(ctx context.Context, callers, n int, do func(ctx context.Context, i int) error) error {
 	var next atomic.Int64
 	group, ctx := errgroup.WithContext(ctx)
-	for range 64 {
+	for range callers {
 		group.Go(func() error {
 			for i := int(next.Add(1)) - 1; i < n; i = int(next.Add(1)) - 1 {
 				if err := do(ctx, i); err != nil {
