@@ -1,13 +1,32 @@
-// Package conclave is the Go client of Conclave, a coordination service: locks,
-// elections, queues, a service registry and versioned keys. The service applies
-// each change in one commit.
+// Package conclave is the Go client of Conclave, a coordination service. Its three
+// main uses are service discovery, locks and leader election. Each needs a client:
 //
-//	c, err := conclave.Dial(ctx, []string{"http://127.0.0.1:7400"})
+//	c, err := conclave.Dial(ctx, nil, conclave.FromEnv()) // 127.0.0.1:7400 by default
 //	defer c.Close()
+//
+// Register an instance of a service, and call the service from any process:
+//
+//	web, err := c.Register(ctx, "web", "10.0.0.7:8080")
+//	defer web.Deregister(ctx)
+//
+//	client := http.Client{Transport: c.Balancer("web").Transport(nil)}
+//	res, err := client.Get("http://web/hello")
+//
+// Run code under a lock. The guard rejects the write if the lock was lost:
+//
 //	err = c.Mutex("invoice/42").Do(ctx, func(ctx context.Context, h *conclave.Hold) error {
 //		_, err := c.Put(ctx, "invoice/42/state", "sent", h.Guard())
 //		return err
 //	})
+//
+// Run code only while this process is the leader:
+//
+//	err = c.Election("scheduler").Run(ctx, "10.0.0.7:8080", func(ctx context.Context, t *conclave.Term) error {
+//		return schedule(ctx) // ctx is canceled when the term ends
+//	})
+//
+// The client also has job queues and versioned keys. The service applies each
+// change in one commit.
 //
 // # Guarantees
 //

@@ -96,7 +96,7 @@ func runMavenProject(t *testing.T, v manual.Version, env []string) {
 	var all []snippet
 	for page, file := range map[string]string{"readme": "README.md", "readme_java": "clients/java/README.md", "java": "docs/java.md"} {
 		blocks := blocksOf(t, v, page, file, "java")
-		if len(blocks) == 0 {
+		if len(blocks) == 0 && page != "readme" { // only the README of 0.7.0 has Java
 			t.Fatalf("%s has no example", file)
 		}
 		for _, s := range blocks {

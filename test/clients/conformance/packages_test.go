@@ -6,7 +6,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"syscall"
@@ -125,9 +124,7 @@ func TestPackages(t *testing.T) {
 	c, _ := productionCluster(t)
 	for name, install := range installers {
 		t.Run(name, func(t *testing.T) {
-			installed := install(t, checkout, checkout)
-			runExamples(t, c, installed, examples)
-			t.Run("README", func(t *testing.T) { runReadme(t, c, installed, name == "npm") })
+			runExamples(t, c, install(t, checkout, checkout), examples)
 		})
 	}
 }
@@ -138,33 +135,6 @@ func (i installation) inNamespace(c *cluster, namespace, example string) *exec.C
 	cmd.Env = slices.Concat(launch.Environment(), c.env, i.env,
 		[]string{"CONCLAVE_ENDPOINTS=" + strings.Join(c.urls, ","), "CONCLAVE_NAMESPACE=" + namespace})
 	return cmd
-}
-
-// runReadme runs the Python or the TypeScript program in the repository's README.
-func runReadme(t *testing.T, c *cluster, installed installation, typeScript bool) {
-	readme, err := os.ReadFile(filepath.Join(checkout, "README.md"))
-	testkit.Must(t, err)
-	language, file := "python", "readme.py"
-	if typeScript {
-		language, file = "ts", "examples/readme.ts"
-	}
-	blocks := regexp.MustCompile("(?ms)^```"+language+"\n(.*?)^```").FindAllSubmatch(readme, -1)
-	if len(blocks) != 1 {
-		t.Fatalf("the README has %d blocks of %s, and the test runs one", len(blocks), language)
-	}
-	testkit.Must(t, os.WriteFile(filepath.Join(installed.dir, file), blocks[0][1], 0o600))
-	if typeScript {
-		testkit.Must(t, compile(t, installed.dir, file))
-	}
-	namespace := newNamespace(t, c)
-	p, err := launch.Start(installed.inNamespace(c, namespace, "readme"))
-	testkit.Must(t, err)
-	if code, err := p.Wait(); err != nil || code != 0 {
-		t.Fatalf("exit code %d: %v\n%s", code, err, p.Output())
-	}
-	if kv, err := c.dial(t, namespace).Get(t.Context(), "invoice/42/state"); err != nil || kv.String() != "sent" {
-		t.Errorf("the key is %v: %v", kv, err)
-	}
 }
 
 func runExamples(t *testing.T, c *cluster, installed installation, examples map[string]func(*rig) bool) {

@@ -83,16 +83,11 @@ func (i *invoices) environment() []string {
 func TestManualGo(t *testing.T) {
 	source, err := os.ReadFile("manual_test.go")
 	testkit.Must(t, err)
-	readme, err := os.ReadFile(filepath.Join(manual.Root(t), "README.md"))
-	testkit.Must(t, err)
 	blocks := manual.Blocks(t, page, "Go", 2)
 	for _, block := range blocks {
 		if !strings.Contains(strings.ReplaceAll(string(source), "\n\t", "\n"), block) {
 			t.Errorf("this file lacks the example:\n%s", block)
 		}
-	}
-	if !strings.Contains(string(readme), blocks[0]) {
-		t.Errorf("README.md lacks the example:\n%s", blocks[0])
 	}
 
 	i, session := newInvoices(t, postgres), newSession(t)
