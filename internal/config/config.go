@@ -258,7 +258,7 @@ func (s *Server) Members() ([]Member, error) {
 	var members []Member
 	for _, entry := range URLs(s.InitialCluster) {
 		name, peerURL, ok := strings.Cut(entry, "=")
-		if !ok || !nodeName.MatchString(name) {
+		if !ok || !nodeName().MatchString(name) {
 			return nil, fmt.Errorf("--initial-cluster: %q is not NAME=URL", entry)
 		}
 		if _, err := Endpoints(peerURL); err != nil {

@@ -80,7 +80,7 @@ func (g *given) checkBesideFile(flags *pflag.FlagSet, environ []string, file str
 	for _, entry := range environ {
 		name, value, _ := strings.Cut(entry, "=")
 		for _, prefix := range []string{EnvPrefix, etcdPrefix} {
-			if flag := flagOf(name, prefix); flag != "" && flag != "version" && (value != "" || flag == "auth-required") && !clientVariables.MatchString(name) {
+			if flag := flagOf(name, prefix); flag != "" && flag != "version" && (value != "" || flag == "auth-required") && !clientVariables().MatchString(name) {
 				beside(name, flags.Lookup(flag), value)
 			}
 		}

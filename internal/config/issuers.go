@@ -4,15 +4,16 @@ import (
 	"errors"
 	"fmt"
 	"net/url"
-	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/conclavehq/conclave/internal/text/lazy"
 )
 
 const maxIssuers = 16
 
 // issuerName has no colon, so that a user's name has only one possible issuer.
-var issuerName = regexp.MustCompile(`^[a-z0-9][a-z0-9._-]{0,31}$`)
+var issuerName = lazy.Regexp(`^[a-z0-9][a-z0-9._-]{0,31}$`)
 
 // Issuer is an OIDC issuer whose ID tokens a node accepts.
 type Issuer struct {
@@ -63,7 +64,7 @@ func (a *Auth) Issuers() ([]Issuer, error) {
 
 func (i Issuer) check(earlier []Issuer) error {
 	switch {
-	case !issuerName.MatchString(i.Name) || i.Name == "root":
+	case !issuerName().MatchString(i.Name) || i.Name == "root":
 		return errors.New("name must be 1 to 32 lowercase letters, digits, dots, hyphens or underscores, and not root")
 	case slices.ContainsFunc(earlier, func(other Issuer) bool { return other.Name == i.Name }):
 		return errors.New("another issuer has the same name")

@@ -8,24 +8,25 @@ import (
 	"net/netip"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/conclavehq/conclave/internal/text/lazy"
 )
 
 const leastSnapshotCount = 50
 
-var namespaceName = regexp.MustCompile(`^[a-z0-9][a-z0-9._-]{0,63}$`)
+var namespaceName = lazy.Regexp(`^[a-z0-9][a-z0-9._-]{0,63}$`)
 
-var nodeName = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]{0,254}$`)
+var nodeName = lazy.Regexp(`^[A-Za-z0-9][A-Za-z0-9._-]{0,254}$`)
 
 // Validate fills in derived settings, and returns an error if a setting cannot work.
 func (s *Server) Validate() error {
-	if !nodeName.MatchString(s.Name) {
+	if !nodeName().MatchString(s.Name) {
 		return fmt.Errorf("--name %q: must be 1 to 255 letters, digits, dots, dashes or underscores, starting with a letter or digit", s.Name)
 	}
-	if s.Zone != "" && !nodeName.MatchString(s.Zone) {
+	if s.Zone != "" && !nodeName().MatchString(s.Zone) {
 		return fmt.Errorf("--zone %q: must be 1 to 255 letters, digits, dots, dashes or underscores, starting with a letter or digit", s.Zone)
 	}
 	s.fill()
@@ -74,7 +75,7 @@ func (s *Server) checkEtcd() error {
 			return fmt.Errorf("--cors: %q is not an origin such as https://app.example.com", origin)
 		}
 	}
-	if !namespaceName.MatchString(s.EtcdNamespace) {
+	if !namespaceName().MatchString(s.EtcdNamespace) {
 		return fmt.Errorf("--etcd-namespace %q: must be 1 to 64 of a-z, 0-9, dots, dashes and underscores", s.EtcdNamespace)
 	}
 	return nil

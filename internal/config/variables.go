@@ -3,11 +3,12 @@ package config
 import (
 	"errors"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/spf13/pflag"
+
+	"github.com/conclavehq/conclave/internal/text/lazy"
 )
 
 const (
@@ -23,14 +24,14 @@ const (
 var (
 	// clientVariables belong to the client commands and to the commands that these run,
 	// which may include a server.
-	clientVariables = regexp.MustCompile(`^CONCLAVE_(ENDPOINTS|NAMESPACE|TEST_BINARY|USER|PASSWORD|ID_TOKEN_FILE|TOKEN|TERM|LOCK|ELECTION|` +
+	clientVariables = lazy.Regexp(`^CONCLAVE_(ENDPOINTS|NAMESPACE|TEST_BINARY|USER|PASSWORD|ID_TOKEN_FILE|TOKEN|TERM|LOCK|ELECTION|` +
 		`CACERT|CERT|KEY|INSECURE_SKIP_TLS_VERIFY|INSECURE_TRANSPORT|QUEUE|JOB_ID|RECEIPT|ATTEMPT|SERVICE|INSTANCE|WATCH_(EVENT|KEY|KEY_BASE64|VALUE|REVISION)|` +
 		`HOLDS|SLOT|LANE|GROUP|HEADERS|HEADER_.*|BARRIER|ROUND|PARTITIONS|PARTITION_TOKENS)$`)
 	// serviceVariables are set by Kubernetes in each pod beside a service whose name begins
 	// with conclave or etcd.
-	serviceVariables = regexp.MustCompile(`^(CONCLAVE|ETCD)_([A-Z0-9_]+_)?(SERVICE_HOST|SERVICE_PORT(_[A-Z0-9_]+)?|PORT(_[0-9]+_(TCP|UDP|SCTP)(_(PROTO|PORT|ADDR))?)?)$`)
+	serviceVariables = lazy.Regexp(`^(CONCLAVE|ETCD)_([A-Z0-9_]+_)?(SERVICE_HOST|SERVICE_PORT(_[A-Z0-9_]+)?|PORT(_[0-9]+_(TCP|UDP|SCTP)(_(PROTO|PORT|ADDR))?)?)$`)
 	// imageVariables are settings of images of etcd and of their scripts, not of the server.
-	imageVariables = regexp.MustCompile(`^ETCD_(VERSION|UNSUPPORTED_ARCH|ON_K8S|CLUSTER_DOMAIN|DISASTER_RECOVERY|INIT_SNAPSHOT.*|SNAPSHOT_HISTORY_LIMIT|` +
+	imageVariables = lazy.Regexp(`^ETCD_(VERSION|UNSUPPORTED_ARCH|ON_K8S|CLUSTER_DOMAIN|DISASTER_RECOVERY|INIT_SNAPSHOT.*|SNAPSHOT_HISTORY_LIMIT|` +
 		`PREUPGRADE_START_DELAY|EXTRA_AUTH_FLAGS|CONF_FILE|[A-Z_]+_DIR|DAEMON_.*|START_FROM_SNAPSHOT)$`)
 )
 
@@ -51,7 +52,7 @@ func (g *given) readVariables(flags *pflag.FlagSet, environ []string) error {
 		}
 		f := flags.Lookup(flag)
 		switch {
-		case f == nil && !imageVariables.MatchString(name) && !serviceVariables.MatchString(name):
+		case f == nil && !imageVariables().MatchString(name) && !serviceVariables().MatchString(name):
 			unknown = append(unknown, name)
 		case f == nil || flag == "config-file":
 		case f.Changed || lookup(environ, variable(f.Name)) != "":
@@ -67,11 +68,11 @@ func (g *given) readVariables(flags *pflag.FlagSet, environ []string) error {
 
 	for _, entry := range environ {
 		name, value, _ := strings.Cut(entry, "=")
-		if !strings.HasPrefix(name, EnvPrefix) || clientVariables.MatchString(name) {
+		if !strings.HasPrefix(name, EnvPrefix) || clientVariables().MatchString(name) {
 			continue
 		}
 		f := flags.Lookup(flagOf(name, EnvPrefix))
-		if f == nil && serviceVariables.MatchString(name) {
+		if f == nil && serviceVariables().MatchString(name) {
 			continue
 		}
 		if f == nil {

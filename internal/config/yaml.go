@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"maps"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -14,6 +13,8 @@ import (
 
 	"github.com/spf13/pflag"
 	"go.yaml.in/yaml/v3"
+
+	"github.com/conclavehq/conclave/internal/text/lazy"
 )
 
 // scalar is a value of a file.
@@ -98,7 +99,7 @@ func resolved(node *yaml.Node) *yaml.Node {
 // quantities are the flags with text that may also be a number, such as 10_000.
 var quantities = []string{"auto-compaction-retention", "min-free-space", "memory-limit"}
 
-var leadingZeros = regexp.MustCompile(`^0+([0-9]+)$`)
+var leadingZeros = lazy.Regexp(`^0+([0-9]+)$`)
 
 // valueFor returns what a scalar means for a flag.
 func (s scalar) valueFor(f *pflag.Flag, asEtcd bool) any {
@@ -113,8 +114,8 @@ func (s scalar) valueFor(f *pflag.Flag, asEtcd bool) any {
 			return s.text
 		}
 	default:
-		if leadingZeros.MatchString(s.text) {
-			return leadingZeros.ReplaceAllString(s.text, "$1")
+		if leadingZeros().MatchString(s.text) {
+			return leadingZeros().ReplaceAllString(s.text, "$1")
 		}
 	}
 	return s.typed

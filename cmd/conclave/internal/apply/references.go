@@ -2,18 +2,19 @@ package apply
 
 import (
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/conclavehq/conclave/internal/text/lazy"
 )
 
-var namespaceName = regexp.MustCompile(`^[a-z0-9][a-z0-9._-]{0,63}$`)
+var namespaceName = lazy.Regexp(`^[a-z0-9][a-z0-9._-]{0,63}$`)
 
 // checkReferences rejects entries that repeat each other, or need something that will not exist.
 func (f *file) checkReferences(live *state) error {
 	exists := func(n name) bool { return has(f.Namespaces, n) || has(live.Namespaces, n) }
 	for n := range sorted(f.Namespaces) {
-		if !namespaceName.MatchString(string(n)) {
+		if !namespaceName().MatchString(string(n)) {
 			return f.errorf(".namespaces."+string(n), "the name must be 1 to 64 of a-z, 0-9, '-', '_' and '.', starting with a letter or digit")
 		}
 	}

@@ -3,7 +3,6 @@ package apply
 import (
 	"errors"
 	"fmt"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -14,6 +13,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/conclavehq/conclave/cmd/conclave/internal/cli"
+	"github.com/conclavehq/conclave/internal/text/lazy"
 	"github.com/conclavehq/conclave/internal/text/units"
 	conclave "github.com/conclavehq/conclave/sdk"
 )
@@ -70,10 +70,10 @@ func (d *duration) parse(text string) error {
 }
 
 // zeroUnits matches the end of "5m0s" and "1h0m0s".
-var zeroUnits = regexp.MustCompile(`(h)0m0s$|(m)0s$`)
+var zeroUnits = lazy.Regexp(`(h)0m0s$|(m)0s$`)
 
 func (d duration) String() string {
-	return zeroUnits.ReplaceAllString(time.Duration(d).String(), "$1$2")
+	return zeroUnits().ReplaceAllString(time.Duration(d).String(), "$1$2")
 }
 
 // MarshalYAML implements yaml.Marshaler.

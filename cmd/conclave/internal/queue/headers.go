@@ -5,9 +5,10 @@ import (
 	"fmt"
 	"maps"
 	"os"
-	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/conclavehq/conclave/internal/text/lazy"
 )
 
 // headerPrefix begins the name of each header's environment variable. No other variable has it.
@@ -52,26 +53,26 @@ func headerVariable(name string) string {
 
 // W3C's trace context travels in two headers of a job, and between processes in two environment variables.
 var (
-	traceParent = regexp.MustCompile(`^[0-9a-f]{2}-[0-9a-f]{32}-[0-9a-f]{16}-[0-9a-f]{2}$`)
-	traceState  = regexp.MustCompile(`^[ -~]{1,512}$`)
+	traceParent = lazy.Regexp(`^[0-9a-f]{2}-[0-9a-f]{32}-[0-9a-f]{16}-[0-9a-f]{2}$`)
+	traceState  = lazy.Regexp(`^[ -~]{1,512}$`)
 )
 
 // addTraceHeaders adds the trace context of this process, unless the headers have one.
 func addTraceHeaders(headers map[string]string) {
 	parent, state := os.Getenv("TRACEPARENT"), os.Getenv("TRACESTATE")
-	if _, given := headers["traceparent"]; given || !traceParent.MatchString(parent) {
+	if _, given := headers["traceparent"]; given || !traceParent().MatchString(parent) {
 		return
 	}
 	headers["traceparent"] = parent
-	if _, given := headers["tracestate"]; !given && traceState.MatchString(state) {
+	if _, given := headers["tracestate"]; !given && traceState().MatchString(state) {
 		headers["tracestate"] = state
 	}
 }
 
 // traceEnvironment returns the variables that replace the worker's trace context with a job's, if it has one.
 func traceEnvironment(headers map[string]string) []string {
-	if !traceParent.MatchString(headers["traceparent"]) {
+	if !traceParent().MatchString(headers["traceparent"]) {
 		return nil
 	}
-	return []string{"TRACEPARENT=" + headers["traceparent"], "TRACESTATE=" + traceState.FindString(headers["tracestate"])}
+	return []string{"TRACEPARENT=" + headers["traceparent"], "TRACESTATE=" + traceState().FindString(headers["tracestate"])}
 }
