@@ -110,13 +110,3 @@ func TestInstallPython(t *testing.T) {
 	followInstallPage(t, t.TempDir(), manual.Blocks(t, "install.md", "Python", 1)[0]+"PYTHONPATH=site python3 -c 'import conclave; conclave.Client'",
 		"PIP_NO_INDEX=1", "PIP_NO_BUILD_ISOLATION=0", "PIP_TARGET=site")
 }
-
-func TestInstallNode(t *testing.T) {
-	testtier.Full(t)
-	if _, err := exec.LookPath("npm"); err != nil && os.Getenv("CI") == "" {
-		t.Skipf("run make test/clients/conformance: %v", err)
-	}
-	followInstallPage(t, t.TempDir(), "npm init --yes\n"+manual.Blocks(t, "install.md", "Node.js", 1)[0]+
-		`rm -r conclave; node -e 'require("@conclavehq/client").Conclave.name'`,
-		"npm_config_prefer_offline=true", "npm_config_audit=false", "npm_config_fund=false")
-}

@@ -83,7 +83,7 @@ func TestReleasedClients(t *testing.T) {
 // releasedManual returns the text of the last release's pages for users, and of a client's README.
 func releasedManual(t *testing.T, client string) string {
 	var text strings.Builder
-	for _, pattern := range []string{"README.md", "docs/*.md", "docs/recipes/*.md", "clients/" + client + "/README.md"} {
+	for _, pattern := range []string{"README.md", "docs/*.md", "docs/recipes/*.md", "docs/start/*.md", "clients/" + client + "/README.md"} {
 		for _, page := range testkit.Value(filepath.Glob(filepath.Join(launch.Source(t, launch.LastRelease()), pattern)))(t) {
 			text.Write(testkit.Value(os.ReadFile(page))(t))
 		}
