@@ -6,6 +6,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 	"syscall"
 	"testing"
 	"time"
@@ -59,8 +60,9 @@ func TestStartPages(t *testing.T) {
 				page += "```sh\ngo mod tidy\ngo test ./lock # prints \"ok\"\n```\n" // the page says this in words
 			}
 			dir, blocks := t.TempDir(), fencedBlock.FindAllStringSubmatch(page, -1)
+			namespace := newNamespace(t, c)
 			env := []string{
-				"CONCLAVE_ENDPOINTS=" + strings.Join(c.urls, ","), "CONCLAVE_NAMESPACE=" + newNamespace(t, c), "PYTHONUNBUFFERED=1",
+				"CONCLAVE_ENDPOINTS=" + strings.Join(c.urls, ","), "CONCLAVE_NAMESPACE=" + namespace, "PYTHONUNBUFFERED=1",
 				"npm_config_prefer_offline=true", "npm_config_audit=false", "npm_config_fund=false",
 				"MAVEN_OPTS=-XX:TieredStopAtLevel=1 -Dmaven.repo.local=" + filepath.Join(cache, "conclave/maven"),
 			}
@@ -69,6 +71,7 @@ func TestStartPages(t *testing.T) {
 			followInstallPage(t, dir, blocks[1][2], env...)
 
 			app, checked := installation{dir: filepath.Join(dir, "app"), env: env}, 0
+			var running []func()
 			for _, block := range blocks[2:] {
 				if block[1] != "sh" {
 					name := map[string]string{"go": "lock/main_test.go", "java": "src/test/java/InvoiceTest.java"}[language]
@@ -85,11 +88,17 @@ func TestStartPages(t *testing.T) {
 						checked++
 					}
 					if want != nil && want[2] != "" {
-						app.keepRunning(t, command, want[1])
+						running = append(running, app.keepRunning(t, command, want[1]))
 					} else if out := followInstallPage(t, app.dir, command, env...); want != nil && !strings.Contains(out, want[1]) {
 						t.Fatalf("%s%s", command, out)
 					}
 				}
+			}
+			for _, interrupt := range running {
+				interrupt()
+			}
+			for lease, err := range c.dial(t, namespace).Leases(t.Context()) {
+				t.Errorf("a session has outlasted Ctrl-C, so a successor would wait for its TTL: %v, %v", lease, err)
 			}
 			if checked != 6 {
 				t.Errorf("%d commands say what they print, want a server, a call, a lock, a leader, a job and a test", checked)
@@ -101,12 +110,12 @@ func TestStartPages(t *testing.T) {
 	}
 }
 
-// keepRunning starts a command, and waits until it has printed want. At the end of the test, Ctrl-C must stop it.
-func (i installation) keepRunning(t *testing.T, command, want string) {
+// keepRunning starts a command, and waits until it has printed want. It returns a function that stops it with Ctrl-C.
+func (i installation) keepRunning(t *testing.T, command, want string) (interrupt func()) {
 	cmd := commandIn(i.dir, "bash", "-c", command)()
 	cmd.Env, cmd.SysProcAttr = slices.Concat(launch.Environment(), i.env), &syscall.SysProcAttr{Setpgid: true}
 	p := testkit.Value(launch.Start(cmd))(t)
-	t.Cleanup(func() {
+	interrupt = sync.OnceFunc(func() {
 		if err := syscall.Kill(-p.PID(), syscall.SIGINT); err != nil {
 			t.Errorf("%sit has not kept running: %v\n%s", command, err, p.Output())
 		}
@@ -117,9 +126,11 @@ func (i installation) keepRunning(t *testing.T, command, want string) {
 			testkit.Must(t, syscall.Kill(-p.PID(), syscall.SIGKILL))
 		}
 	})
+	t.Cleanup(interrupt)
 	for deadline := time.Now().Add(5 * time.Minute); !strings.Contains(p.Output(), want); time.Sleep(20 * time.Millisecond) { // it may compile first
 		if !p.Runs() || time.Now().After(deadline) {
 			t.Fatalf("%s%s", command, p.Output())
 		}
 	}
+	return interrupt
 }
