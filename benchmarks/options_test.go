@@ -20,7 +20,7 @@ func TestChosen(t *testing.T) {
 	for args, want := range map[string]string{
 		"-workloads put-8":                   "put-8",
 		"-workloads put-1,get-1,nodes3-put*": "put-1 get-1 nodes3-put-1 nodes3-put-256 nodes3-put-1000",
-		"-sessions":                          "sessions heartbeats heartbeats-holding heartbeats-stopped heartbeats-starved",
+		"-sessions":                          "sessions heartbeats heartbeats-stopped heartbeats-starved holding holding-stopped holding-starved",
 		"-growth":                            "growth",
 		"-backup":                            "backup",
 		"-workloads nothing":                 "",

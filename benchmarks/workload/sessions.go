@@ -25,13 +25,13 @@ func manySessions() Workload {
 		Figures: []Figure{
 			extra("server_cores", "CPU", "cores"), extra("resident_mib", "memory", "MiB"), extra("sessions_lost", "lost sessions", ""),
 		},
-		Run: func(ctx context.Context, b *Bench) error { return runSessions(ctx, b, manyTTL) },
+		Run: runSessions,
 	}
 }
 
-func runSessions(ctx context.Context, b *Bench, ttl time.Duration) error {
+func runSessions(ctx context.Context, b *Bench) error {
 	began := time.Now()
-	all, err := makeSessions(ctx, b, b.Size, ttl)
+	all, err := makeSessions(ctx, b, b.Size, manyTTL)
 	if err != nil {
 		return err
 	}
