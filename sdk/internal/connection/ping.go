@@ -36,7 +36,7 @@ type pings struct {
 }
 
 // reliesOnPings reports whether only pings can show a call that its connection is silent. A session's keeper
-// checks the connection of its renewals and its loss stream.
+// checks the connection of its renewals, which also find what a silent loss stream misses.
 func (p *pipeline) reliesOnPings(c *pipedCall) bool {
 	procedure := c.wire.GetProcedure()
 	return !p.renews || procedure != conclavev1.Procedure_PROCEDURE_LEASE_RENEW_LEASE && procedure != conclavev1.Procedure_PROCEDURE_LEASE_WATCH_LEASE

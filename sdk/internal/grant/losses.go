@@ -94,9 +94,10 @@ func (s *Session) listen(failures *call.Backoff, opened func()) (*call.Node, err
 	return at, err
 }
 
-// findMissedLosses checks the grants without waiting for the next renewal.
+// findMissedLosses checks the grants without waiting for the next renewal. With a shorter timeout, a slow
+// cluster would cause a failover, which reopens the stream and so causes the next check.
 func (s *Session) findMissedLosses() {
-	ctx, cancel := context.WithTimeout(s.Ctx, s.TTL/3)
+	ctx, cancel := context.WithTimeout(s.Ctx, s.TTL)
 	defer cancel()
 	if err := s.Confirm(ctx, s.Grants.Snapshot()); err != nil && s.Ctx.Err() == nil {
 		s.client.Log.Debug("session: checking the grants failed; the next renewal checks them", "session", s.id, "error", err)

@@ -26,7 +26,7 @@ const idleTicks = 20;
 /** A node closes a connection on which it has received nothing for 30 s. */
 const staleMs = 25_000;
 const idlePingMs = 18_000;
-/** A session's keeper notices if the connection of these is silent. */
+/** A keeper notices a silent renewal, and renewals find what a silent loss stream misses. */
 const checkedByKeepers = [Procedure.LEASE_RENEW_LEASE, Procedure.LEASE_WATCH_LEASE];
 /** How long a connection is kept although its node has no quorum. */
 const minAgeMs = 1000;

@@ -64,7 +64,8 @@ func (r *Router) ProposeAll(ctx context.Context, shard uint64, cmds []*logv1.Com
 			continue
 		}
 		awaited = awaited || entry.UrgencyOf(command) != entry.Routine
-		all.open = append(all.open, submission{index: i, command: command, repeatable: cmd.GetRequestId() != nil})
+		repeatable := cmd.GetRequestId() != nil || entry.IsPoll(cmd.GetUpdateInstance())
+		all.open = append(all.open, submission{index: i, command: command, repeatable: repeatable})
 	}
 	all.deliver()
 	began := time.Now()

@@ -33,6 +33,7 @@ _PING_AFTER = 2.0
 _PING_TIMEOUT = 3.0
 _IDLE_PING_AFTER = 20.0
 _CHECKED_BY_KEEPERS = ("LeaseService/RenewLease", "LeaseService/WatchLease")
+"""A keeper notices a silent renewal, and renewals find what a silent loss stream misses."""
 _IDLE_SECONDS = 10.0
 _MAX_CALLS = 4096
 _MAX_BYTES = 1 << 20

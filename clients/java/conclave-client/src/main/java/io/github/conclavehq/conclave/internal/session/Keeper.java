@@ -148,7 +148,7 @@ final class Keeper {
         current.silent().remove(answered);
         for (Attempt slow : current.silent()) {
             if (slow.began() < answered.began() && current.silent().remove(slow)) {
-                rpc.endpoints.reconnect(slow.node());
+                rpc.endpoints.reconnect(slow.node(), slow.began());
                 rpc.endpoints.failOver(slow.node());
             }
         }

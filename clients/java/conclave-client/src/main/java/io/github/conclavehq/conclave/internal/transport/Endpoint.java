@@ -48,6 +48,8 @@ public final class Endpoint {
     /** When a request for a presence stream has timed out, unless a later one had a response. */
     public volatile double silentAt = -Time.FOREVER;
 
+    final AtomicReference<Double> disconnectedAt = new AtomicReference<>(-Time.FOREVER);
+
     private final URI uri;
     private final String host;
     private final int port;
@@ -256,9 +258,14 @@ public final class Endpoint {
 
     /** Makes later renewals use new connections, unless that has been done since a silence {@code began}. */
     public void disconnectRenewals(double began) {
-        if (renewalsDisconnectedAt.getAndUpdate(last -> last < began ? Time.ms() : last) < began) {
+        if (isFirstSince(renewalsDisconnectedAt, began)) {
             renewals.disconnect();
         }
+    }
+
+    /** Records the time of an event, unless one has happened since {@code began}. */
+    static boolean isFirstSince(AtomicReference<Double> lastAt, double began) {
+        return lastAt.getAndUpdate(last -> last < began ? Time.ms() : last) < began;
     }
 
     public void close() {

@@ -48,8 +48,14 @@ public final class Endpoints {
         return all.get((all.indexOf(node) + 1) % all.size());
     }
 
-    /** Gives up the connections to a silent node. A single endpoint may stand for several, so its waits move too. */
-    public void reconnect(Endpoint silent) {
+    /**
+     * Gives up the connections to a node, unless that has been done since its silence {@code began}. A single endpoint
+     * may stand for several nodes, so its waits move too.
+     */
+    public void reconnect(Endpoint silent, double began) {
+        if (!Endpoint.isFirstSince(silent.disconnectedAt, began)) {
+            return;
+        }
         silent.disconnect();
         if (all.size() == 1) {
             move(silent, silent);

@@ -39,7 +39,7 @@ final class Pipeline {
     private static final int MAX_IDLE_PINGS = 12;
     /** The node closes a connection on which it has received nothing for 30 s. */
     private static final double IDLE_PING_MS = 17_500;
-    /** A session's keeper notices if the connection of these is silent. */
+    /** A keeper notices a silent renewal, and renewals find what a silent loss stream misses. */
     private static final Set<String> CHECKED_BY_KEEPERS = Set.of("LeaseService/RenewLease", "LeaseService/WatchLease");
     /** A caller's timeout says nothing about the connection after a shorter silence. */
     private static final double SUSPECT_MS = 500;
