@@ -137,6 +137,7 @@ func (p *policy) setUsable(address string, usable bool) {
 		return
 	}
 	l := &link{address: address}
+	//lint:ignore SA1019 only a SubConn with several addresses is deprecated
 	sub, err := p.conn.NewSubConn([]resolver.Address{{Addr: address}}, balancer.NewSubConnOptions{
 		StateListener: func(state balancer.SubConnState) { p.update(func() { p.changed(l, state) }) },
 	})
