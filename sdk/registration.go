@@ -49,7 +49,7 @@ func newRegistration(s *Session, instance Instance) *Registration {
 	}
 }
 
-// Instance returns the last known state of the instance. Changes by others show within a third of the TTL;
+// Instance returns the last known state of the instance. Changes by others show within two thirds of the TTL;
 // in an explicit session, only once Context or KeepChecked has been called.
 func (r *Registration) Instance() Instance {
 	r.mu.Lock()

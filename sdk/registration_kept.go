@@ -217,16 +217,13 @@ func (r *Registration) remove(ctx context.Context, s *Session) error {
 	}, r.queueKey())
 }
 
-// keep checks the instance every third of the TTL, and registers it again after its session has ended.
+// keep follows the instance, and registers it again after its session has ended.
 func (r *Registration) keep() {
 	defer r.finish()
 	for failures := (call.Backoff{}); r.ctx.Err() == nil; {
-		s := r.owner()
-		if s.lease.Err() == nil {
-			if pause.Unless(r.ctx, s.lease.Ctx.Done(), s.TTL()/3) {
-				r.refresh(s)
-			}
-			continue
+		r.follow(r.owner())
+		if r.ctx.Err() != nil {
+			break
 		}
 		switch err := r.place(r.ctx); {
 		case err == nil:
@@ -250,16 +247,27 @@ func (r *Registration) keep() {
 	}
 }
 
-// refresh learns of the changes by others. An empty update needs no permission to read.
-func (r *Registration) refresh(s *Session) {
-	if !isRemoved(r.update(r.ctx)) {
-		return
+// follow learns of the changes by others, until the registration or its session ends.
+func (r *Registration) follow(s *Session) {
+	s.lease.InstancesDigest() // so that the next renewal has one
+	for seen := uint64(0); s.lease.Err() == nil && pause.Unless(r.ctx, s.lease.Ctx.Done(), s.TTL()/3); {
+		if digest := s.lease.InstancesDigest(); (digest == 0 || digest != seen) && r.refresh(s) {
+			seen = digest
+		}
+	}
+}
+
+// refresh reads the instance, and reports whether that has succeeded. An empty update needs no permission to read.
+func (r *Registration) refresh(s *Session) bool {
+	if err := r.update(r.ctx); !isRemoved(err) {
+		return err == nil
 	}
 	if _, err := r.client.GetLease(r.ctx, s.id); err == nil {
 		r.cancel(&Error{Reason: fault.Lost, Message: "another client deregistered it"})
 	} else {
 		s.lease.Keeper.Check() // it may have ended with its session
 	}
+	return false
 }
 
 // updateKept is Update, which waits for the next registration during an outage.

@@ -29,6 +29,8 @@ type OwnedType struct {
 	Work func(r Reader, item OwnedItem) int
 	// Items returns the entries that one entry stands for, if it is a set.
 	Items func(r Reader, item OwnedItem) [][]byte
+	// Revision returns the last change of an item whose role is Registered.
+	Revision func(r Reader, item OwnedItem) int64
 	// Wants returns the resources of a wait that has a request number.
 	Wants func(r Reader, item OwnedItem) []string
 

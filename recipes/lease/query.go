@@ -1,6 +1,8 @@
 package lease
 
 import (
+	"slices"
+
 	"github.com/conclavehq/conclave/internal/format/keys"
 	logv1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	queryv1 "github.com/conclavehq/conclave/proto/gen/conclave/query/v1"
@@ -14,16 +16,35 @@ func GetLease(r core.Reader, q *queryv1.GetLease) (*queryv1.GetLeaseResult, *log
 		return nil, core.NoLease(q.GetLeaseId())
 	}
 	result := &queryv1.GetLeaseResult{
-		Lease: leaseInfo(r, q.GetLeaseId(), len(q.GetCheck()) == 0),
+		Lease: leaseInfo(r, q.GetLeaseId(), len(q.GetCheck()) == 0 && !q.GetInstances()),
 		Lost:  lostGrants(r, q.GetLeaseId(), q.GetCheck()),
 	}
 	if q.GetKeys() {
 		result.Lease.Keys = core.AttachedKeys(r, q.GetLeaseId())
 	}
+	if q.GetInstances() {
+		result.InstancesDigest = instancesDigest(r, q.GetLeaseId())
+	}
 	if q.GetGrants() {
 		result.Grants, result.NextGrants = listGrants(r, q.GetLeaseId(), q.GetGrantsFrom())
 	}
 	return result, nil
+}
+
+// instancesDigest hashes the revisions of a session's instances. Its other items cost nothing.
+func instancesDigest(r core.Reader, leaseID int64) uint64 {
+	const prime = 1099511628211
+	digest, owner := uint64(1), keys.I64(keys.Prefix(r.Namespace(), keys.LeaseOwns), leaseID)
+	for _, kind := range r.Recipes().CleanupOrder {
+		if owned := r.Recipes().Owned(kind); owned.Revision != nil {
+			prefix := append(slices.Clip(owner), byte(kind))
+			r.Scan(prefix, keys.After(prefix), func(key, _ []byte) bool {
+				digest = digest*prime + uint64(owned.Revision(r, core.ReadOwnedItem(r, key[len(owner):])))
+				return true
+			})
+		}
+	}
+	return max(digest, 1)
 }
 
 // ListLeases returns the leases of a namespace, by ID.

@@ -13,9 +13,16 @@ const ownedInstance core.OwnedKind = 7 // service, ID
 var Recipe = &core.Recipe{
 	Owned: []core.OwnedType{{
 		Kind: ownedInstance, Thing: logv1.Thing_THING_SERVICE, Role: core.Registered, Phase: core.ExclusivePhase, Called: "service/%[1]s/%[3]s", Lose: loseInstance,
-		Read: func(columns []byte) core.OwnedColumns { return core.OwnedColumns{ID: core.ReadName(columns)} },
+		Read:     func(columns []byte) core.OwnedColumns { return core.OwnedColumns{ID: core.ReadName(columns)} },
+		Revision: lastChange,
 	}},
 	Releases: releases,
+}
+
+func lastChange(r core.Reader, item core.OwnedItem) int64 {
+	var rec storagev1.InstanceRecord
+	core.Load(r, instanceKey(r, item.Name, item.ID), &rec)
+	return rec.GetModRevision()
 }
 
 func releases(r core.Reader, cmd *logv1.Command, owns func(leaseID int64) bool) bool {

@@ -41,8 +41,8 @@ func UrgencyOf(encoded []byte) Urgency {
 	return Routine
 }
 
-// IsPoll reports whether an update changes nothing. An instance's owner sends one with each renewal interval, to learn
-// of the changes by others.
+// IsPoll reports whether an update changes nothing. An instance's owner sends one to learn of the changes by others,
+// and a client of 0.7.0 does so in each renewal interval.
 func IsPoll(update *logv1.UpdateInstance) bool {
 	return update.GetLeaseId() != 0 && update.GetStatus() == 0 && update.Weight == nil && len(update.GetMetadata()) == 0 && update.GetCheckError() == ""
 }

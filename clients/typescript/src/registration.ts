@@ -310,10 +310,15 @@ export class Registration implements AsyncDisposable {
   async #monitor(lease: Lease): Promise<void> {
     using scope = new Scope(this.signal, lease.lifetime);
     const { signal } = scope;
+    let seen = 0n;
+    lease.keeper.hasInstances = true;
     // An empty update changes nothing, and unlike a watch it needs no read permission.
     const removed = async (): Promise<boolean> => {
+      const digest = lease.keeper.instancesDigest;
+      if (digest !== 0n && digest === seen && !this.#problem) return false;
       try {
         await this.#update(lease, {}, { signal });
+        seen = digest;
         return false;
       } catch (error) {
         if (!hasReason(error, "INSTANCE_NOT_FOUND", "INSTANCE_EXISTS")) throw error;

@@ -100,13 +100,9 @@ func Wait[Req, Res procedures.Message](ctx context.Context, a *Attempts, m proce
 }
 
 // RenewOnce makes one attempt to renew a lease.
-func (c *Client) RenewOnce(ctx context.Context, at *Node, id int64, check []*conclavev1.Grant, routine bool) (*conclavev1.RenewLeaseResponse, error) {
-	res, err := CallNode(ctx, c, at, at.Renewals, Reattach, procedures.RenewLease, false, &conclavev1.RenewLeaseRequest{
-		Namespace: c.NamespaceAddress(),
-		LeaseId:   id,
-		Check:     check,
-		Routine:   routine,
-	})
+func (c *Client) RenewOnce(ctx context.Context, at *Node, req *conclavev1.RenewLeaseRequest) (*conclavev1.RenewLeaseResponse, error) {
+	req.Namespace = c.NamespaceAddress()
+	res, err := CallNode(ctx, c, at, at.Renewals, Reattach, procedures.RenewLease, false, req)
 	if err != nil {
 		e := fault.From(err)
 		if ctx.Err() == nil && e.Retryable() && e.RetryOtherNode() {

@@ -51,7 +51,9 @@ func (r *sessionRenewal) send(ctx context.Context) (err error) {
 	defer cancel()
 	check := checkOf(r.asked[:min(len(r.asked), maxChecked)])
 	wasBroken := r.session.Deadline.watchOutages()
-	r.response, err = r.session.client.RenewOnce(ctx, r.at, r.session.id, check, r.routine)
+	r.response, err = r.session.client.RenewOnce(ctx, r.at, &conclavev1.RenewLeaseRequest{
+		LeaseId: r.session.id, Check: check, Routine: r.routine, Instances: r.routine && r.session.hasInstances.Load(),
+	})
 	if r.response.GetDisconnected() { // rule 8 of presence streams
 		if !wasBroken() {
 			r.session.Deadline.Stop(r.session.client.Errors.Of(r.session.lostByDisconnect("the nodes saw both presence streams close")))
@@ -71,6 +73,7 @@ func (r *sessionRenewal) overtaken() {
 func (r *sessionRenewal) finish() (time.Duration, error) {
 	s, renewed := r.session, r.response
 	s.renewals.acknowledged(renewed.GetRevision())
+	s.instancesDigest.Store(renewed.GetInstancesDigest())
 	if s.cluster == 0 {
 		s.cluster = renewed.GetClusterId()
 	}
@@ -78,6 +81,13 @@ func (r *sessionRenewal) finish() (time.Duration, error) {
 		return 0, s.clusterReplaced()
 	}
 	return renewed.GetTtl().AsDuration(), s.confirmRenewal(r.asked, renewed.GetChecked())
+}
+
+// InstancesDigest returns what the last renewal has reported about the session's instances, or 0 if that is unknown.
+// Renewals ask for it from the first call on.
+func (s *Session) InstancesDigest() uint64 {
+	s.hasInstances.Store(true)
+	return s.instancesDigest.Load()
 }
 
 // clusterReplaced records that another cluster has responded, and returns the error that ends the session.

@@ -54,15 +54,18 @@ type Session struct {
 	// cluster is the one in which the session was opened, 0 if unknown. It belongs to the keeper.
 	cluster uint64
 
-	Ctx         context.Context // a liveContext, canceled at hold-until
-	Deadline    *Deadline
-	Keeper      *Keeper
-	Presence    *Presence // nil without WithReleaseOnDisconnect
-	Grants      Table
-	Blocks      Blocks
-	renewals    renewals
-	Queues      Queues
-	checkClaims func()
+	Ctx      context.Context // a liveContext, canceled at hold-until
+	Deadline *Deadline
+	Keeper   *Keeper
+	Presence *Presence // nil without WithReleaseOnDisconnect
+	Grants   Table
+	Blocks   Blocks
+	renewals renewals
+	// See InstancesDigest.
+	hasInstances    atomic.Bool
+	instancesDigest atomic.Uint64
+	Queues          Queues
+	checkClaims     func()
 	// Asks is the last number of a request for several mutexes, or for a share.
 	Asks atomic.Uint64
 	// revocable is set if the session was given up only because the cluster cannot cancel a request yet.

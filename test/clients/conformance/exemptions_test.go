@@ -111,6 +111,7 @@ var notForWrapper = map[string]string{
 	"Shared/BrokenLockKeepsItsSession":       oneSession,
 	"Shared/CallersExcludeEachOther":         oneSession,
 	"Shared/DeniedDeregistration":            oneSession,
+	"UnchangedInstanceIsNotPolled":           "the CLI watches its instance",
 	"Shared/DeniedRelease":                   oneSession,
 	"Shared/LostSession":                     oneSession,
 	"Shared/OneBrokenLock":                   oneSession,

@@ -223,6 +223,21 @@ var registryCases = map[string]func(*rig){
 		r.require(r.address() == "", "the instance is still registered")
 	},
 
+	// Renewals report whether the instance has changed, so the client reads it only then.
+	"UnchangedInstanceIsNotPolled": func(r *rig) {
+		r.do("register", fields{"name": "web", "key": "w1", "value": "10.0.0.7:80", "ttl_ms": ttl})
+		polls, since := 0, 0
+		r.until("three renewals without a poll", func() bool {
+			if now := r.Count("UpdateInstance"); now != polls {
+				polls, since = now, r.Count("RenewLease")
+			}
+			return r.Count("RenewLease") >= since+3
+		})
+		_, err := r.root.UpdateInstance(r.brief(), "web", "w1", conclave.SetWeight(7))
+		r.must(err)
+		r.until("a poll after the change", func() bool { return r.Count("UpdateInstance") > polls })
+	},
+
 	// Promise G8.
 	"BalancerUsesTheBestInstances": func(r *rig) {
 		for _, status := range []conclave.InstanceStatus{conclave.InstanceStarting, conclave.InstanceDraining, conclave.InstanceDown, conclave.InstanceWarning} {

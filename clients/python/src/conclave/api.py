@@ -274,10 +274,10 @@ RevokeLeaseRequest = TypedDict("RevokeLeaseRequest", {"namespace": str, "request
 RevokeLeaseResponse = TypedDict("RevokeLeaseResponse", {"revision": Int64, "released": Int64}, total=False)
 LostKind = Literal["KIND_UNSPECIFIED", "KIND_MUTEX", "KIND_ELECTION", "KIND_CLAIM", "KIND_BARRIER", "KIND_PARTITIONS"]
 Grant = TypedDict("Grant", {"kind": LostKind, "name": str, "token": Int64, "jobId": Int64, "slot": int}, total=False)
-RenewLeaseRequest = TypedDict("RenewLeaseRequest", {"namespace": str, "leaseId": Int64, "check": list[Grant], "routine": bool}, total=False)
+RenewLeaseRequest = TypedDict("RenewLeaseRequest", {"namespace": str, "leaseId": Int64, "check": list[Grant], "routine": bool, "instances": bool}, total=False)
 Lost = TypedDict("Lost", {"kind": LostKind, "name": str, "token": Int64, "jobId": Int64, "cause": str, "reason": str, "actor": str, "slot": int, "user": str}, total=False)
 GrantCheck = TypedDict("GrantCheck", {"lost": list[Lost]}, total=False)
-RenewLeaseResponse = TypedDict("RenewLeaseResponse", {"ttl": Duration, "clusterId": Int64, "checked": GrantCheck, "revision": Int64, "disconnected": bool}, total=False)
+RenewLeaseResponse = TypedDict("RenewLeaseResponse", {"ttl": Duration, "clusterId": Int64, "checked": GrantCheck, "revision": Int64, "disconnected": bool, "instancesDigest": Int64}, total=False)
 CancelRequestRequest = TypedDict("CancelRequestRequest", {"namespace": str, "request": RequestId}, total=False)
 CancelRequestResponse = TypedDict("CancelRequestResponse", {}, total=False)
 ExtendTimeLimitRequest = TypedDict("ExtendTimeLimitRequest", {"namespace": str, "requestId": RequestId, "grants": list[Grant]}, total=False)

@@ -40,6 +40,9 @@ interface Attempt {
 
 /** Renews a lease until its session ends. */
 export class Keeper {
+  hasInstances = false;
+  /** What the last renewal has reported if `hasInstances` is set; 0 if that is unknown. */
+  instancesDigest = 0n;
   readonly #lease: Renewable;
   #timer: NodeJS.Timeout | undefined;
   #round: Promise<void> | undefined;
@@ -142,7 +145,8 @@ export class Keeper {
     const grants = lease.grants.list();
     const listed = grants.slice(0, maxChecked);
     const check = listed.map((grant) => grant.key);
-    const request = await lease.rpc.prepare<typeof method.input>(method, { leaseId: lease.id, check, routine }, {});
+    const fields = { leaseId: lease.id, check, routine, instances: routine && this.hasInstances };
+    const request = await lease.rpc.prepare<typeof method.input>(method, fields, {});
     const options = { signal: round, timeoutMs: lease.deadline.leftMs };
     const { message: renewed } = await lease.rpc.attempt(node, method, request.message, options);
     const tookMs = performance.now() - sentAt;
@@ -164,6 +168,7 @@ export class Keeper {
     lease.deadline.extend(sent);
     for (const block of lease.blocks) block.setAlarm();
     this.#revision = renewed.revision || undefined;
+    this.instancesDigest = renewed.instancesDigest;
     if (lease.alive) this.#schedule(sent, tookMs);
     round.abort();
   }

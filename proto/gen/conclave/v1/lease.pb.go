@@ -564,7 +564,9 @@ type RenewLeaseRequest struct {
 	// The grants that the caller believes the session holds; at most 1000.
 	Check []*Grant `protobuf:"bytes,3,rep,name=check,proto3" json:"check,omitempty"`
 	// No caller waits for the response, so the renewal may wait up to 100 ms to share a commit with others.
-	Routine       bool `protobuf:"varint,4,opt,name=routine,proto3" json:"routine,omitempty"`
+	Routine bool `protobuf:"varint,4,opt,name=routine,proto3" json:"routine,omitempty"`
+	// Asks for instances_digest.
+	Instances     bool `protobuf:"varint,5,opt,name=instances,proto3" json:"instances,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -627,6 +629,13 @@ func (x *RenewLeaseRequest) GetRoutine() bool {
 	return false
 }
 
+func (x *RenewLeaseRequest) GetInstances() bool {
+	if x != nil {
+		return x.Instances
+	}
+	return false
+}
+
 type RenewLeaseResponse struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
 	Ttl       *durationpb.Duration   `protobuf:"bytes,1,opt,name=ttl,proto3" json:"ttl,omitempty"`
@@ -636,9 +645,11 @@ type RenewLeaseResponse struct {
 	// The namespace's revision at the renewal. A higher token was granted after it.
 	Revision int64 `protobuf:"varint,4,opt,name=revision,proto3" json:"revision,omitempty"`
 	// Both presence streams of the session are closed, so the lease was not extended, and ttl is absent.
-	Disconnected  bool `protobuf:"varint,5,opt,name=disconnected,proto3" json:"disconnected,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Disconnected bool `protobuf:"varint,5,opt,name=disconnected,proto3" json:"disconnected,omitempty"`
+	// If requested, it is not 0, and changes whenever one of the session's instances is added, changed or removed.
+	InstancesDigest uint64 `protobuf:"varint,6,opt,name=instances_digest,json=instancesDigest,proto3" json:"instances_digest,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *RenewLeaseResponse) Reset() {
@@ -704,6 +715,13 @@ func (x *RenewLeaseResponse) GetDisconnected() bool {
 		return x.Disconnected
 	}
 	return false
+}
+
+func (x *RenewLeaseResponse) GetInstancesDigest() uint64 {
+	if x != nil {
+		return x.InstancesDigest
+	}
+	return 0
 }
 
 // GrantCheck is the result of checking grants. It is absent if the request named none.
@@ -1439,19 +1457,21 @@ const file_conclave_v1_lease_proto_rawDesc = "" +
 	"\x06reason\x18\x04 \x01(\tR\x06reason\"M\n" +
 	"\x13RevokeLeaseResponse\x12\x1a\n" +
 	"\brevision\x18\x01 \x01(\x03R\brevision\x12\x1a\n" +
-	"\breleased\x18\x02 \x01(\x03R\breleased\"\x90\x01\n" +
+	"\breleased\x18\x02 \x01(\x03R\breleased\"\xae\x01\n" +
 	"\x11RenewLeaseRequest\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x19\n" +
 	"\blease_id\x18\x02 \x01(\x03R\aleaseId\x12(\n" +
 	"\x05check\x18\x03 \x03(\v2\x12.conclave.v1.GrantR\x05check\x12\x18\n" +
-	"\aroutine\x18\x04 \x01(\bR\aroutine\"\xd3\x01\n" +
+	"\aroutine\x18\x04 \x01(\bR\aroutine\x12\x1c\n" +
+	"\tinstances\x18\x05 \x01(\bR\tinstances\"\xfe\x01\n" +
 	"\x12RenewLeaseResponse\x12+\n" +
 	"\x03ttl\x18\x01 \x01(\v2\x19.google.protobuf.DurationR\x03ttl\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18\x02 \x01(\x04R\tclusterId\x121\n" +
 	"\achecked\x18\x03 \x01(\v2\x17.conclave.v1.GrantCheckR\achecked\x12\x1a\n" +
 	"\brevision\x18\x04 \x01(\x03R\brevision\x12\"\n" +
-	"\fdisconnected\x18\x05 \x01(\bR\fdisconnected\"3\n" +
+	"\fdisconnected\x18\x05 \x01(\bR\fdisconnected\x12)\n" +
+	"\x10instances_digest\x18\x06 \x01(\x04R\x0finstancesDigest\"3\n" +
 	"\n" +
 	"GrantCheck\x12%\n" +
 	"\x04lost\x18\x01 \x03(\v2\x11.conclave.v1.LostR\x04lost\"\xca\x02\n" +

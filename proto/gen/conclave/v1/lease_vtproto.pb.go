@@ -539,6 +539,16 @@ func (m *RenewLeaseRequest) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.Instances {
+		i--
+		if m.Instances {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x28
+	}
 	if m.Routine {
 		i--
 		if m.Routine {
@@ -605,6 +615,11 @@ func (m *RenewLeaseResponse) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 	if m.unknownFields != nil {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
+	}
+	if m.InstancesDigest != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.InstancesDigest))
+		i--
+		dAtA[i] = 0x30
 	}
 	if m.Disconnected {
 		i--
@@ -1502,6 +1517,9 @@ func (m *RenewLeaseRequest) SizeVT() (n int) {
 	if m.Routine {
 		n += 2
 	}
+	if m.Instances {
+		n += 2
+	}
 	n += len(m.unknownFields)
 	return n
 }
@@ -1528,6 +1546,9 @@ func (m *RenewLeaseResponse) SizeVT() (n int) {
 	}
 	if m.Disconnected {
 		n += 2
+	}
+	if m.InstancesDigest != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.InstancesDigest))
 	}
 	n += len(m.unknownFields)
 	return n
@@ -2565,6 +2586,15 @@ func (m *RenewLeaseRequest) UnmarshalVT(dAtA []byte) error {
 			iNdEx = next
 			v = int(value)
 			m.Routine = bool(v != 0)
+		case 5:
+			var v int
+			value, next, bad := decode.Varint(dAtA, iNdEx, wire)
+			if bad != nil {
+				return bad
+			}
+			iNdEx = next
+			v = int(value)
+			m.Instances = bool(v != 0)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
@@ -2667,6 +2697,14 @@ func (m *RenewLeaseResponse) UnmarshalVT(dAtA []byte) error {
 			iNdEx = next
 			v = int(value)
 			m.Disconnected = bool(v != 0)
+		case 6:
+			m.InstancesDigest = 0
+			value, next, bad := decode.Varint(dAtA, iNdEx, wire)
+			if bad != nil {
+				return bad
+			}
+			iNdEx = next
+			m.InstancesDigest = uint64(value)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

@@ -67,6 +67,9 @@ class Keeper:
         self._arrived = Signal()
         self._renewing = False
         self._revision = 0.0  # of the last acknowledged renewal
+        self.has_instances = False
+        self.instances_digest = 0
+        """What the last renewal has reported if `has_instances` is set; 0 if that is unknown."""
         self.fresh = Signal()
         """Fires once the lease is ready for use. A slow grant must be renewed first."""
         self._due, self._routine = now(), False
@@ -180,7 +183,7 @@ class Keeper:
         listed = grants[:MAX_CHECKED]
         request: api.RenewLeaseRequest = {"leaseId": lease.id, "check": [g.key.message() for g in listed]}
         if attempt.routine:
-            request["routine"] = True
+            request |= {"routine": True, "instances": self.has_instances}
         body = encode(await with_namespace(core, api.RENEW_LEASE, request, deadline))
 
         async def post(token: str) -> api.RenewLeaseResponse:
@@ -198,6 +201,7 @@ class Keeper:
             raise Error("the session is disconnected")
         if "ttl" not in renewed:
             raise Error("the response to a renewal is incomplete")
+        self.instances_digest = number(renewed, "instancesDigest")
         if "checked" in renewed:
             await lease.apply_check(listed, renewed.get("checked", {}))
             grants = grants[len(listed) :]

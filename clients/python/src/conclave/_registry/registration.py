@@ -67,6 +67,7 @@ class Registration(Block):
         self._standby: Use | None = None  # while it waits for the ID
         self._background = background
         self._problem = ""  # of the health check, while that says "down"
+        self._refreshed = 0, 0  # the lease and its digest before the last refresh
 
     async def _start(self, check: Callable[[], object] | None, every: float) -> None:
         if not self._background:
@@ -297,7 +298,8 @@ class Registration(Block):
         ended, closing, backoff = self._life.ended, self._core.closing, Backoff()
         try:
             while not (ended.fired or closing.fired):
-                use = self._standby or self._use
+                if use := self._standby or self._use:
+                    use.lease.keeper.has_instances = True
                 if use and use.lease.alive() and await until((ended, use.lease.ended), use.lease.ttl / 3):
                     continue
                 try:
@@ -325,10 +327,14 @@ class Registration(Block):
             self._use = await self._register()
             log.info("%s is registered", self._name)
             return
+        state = lease.id, lease.keeper.instances_digest
+        if state[1] and state == self._refreshed and not self._problem:
+            return
         try:
             # An empty update reads the instance, and needs no read permission.
             with interrupted_by(lease.ended):
                 await self._update(lease, {})
+            self._refreshed = state
         except (NotFound, AlreadyExists, Lost):
             lease.check()
             try:

@@ -31,8 +31,10 @@ type GetLease struct {
 	// Grants to check. LeaseInfo.owns is then omitted.
 	Check []*Grant `protobuf:"bytes,3,rep,name=check,proto3" json:"check,omitempty"`
 	// Also list the session's grants, from next_grants of the previous page.
-	Grants        bool   `protobuf:"varint,4,opt,name=grants,proto3" json:"grants,omitempty"`
-	GrantsFrom    []byte `protobuf:"bytes,5,opt,name=grants_from,json=grantsFrom,proto3" json:"grants_from,omitempty"`
+	Grants     bool   `protobuf:"varint,4,opt,name=grants,proto3" json:"grants,omitempty"`
+	GrantsFrom []byte `protobuf:"bytes,5,opt,name=grants_from,json=grantsFrom,proto3" json:"grants_from,omitempty"`
+	// Also return instances_digest. LeaseInfo.owns is then omitted.
+	Instances     bool `protobuf:"varint,6,opt,name=instances,proto3" json:"instances,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -102,15 +104,24 @@ func (x *GetLease) GetGrantsFrom() []byte {
 	return nil
 }
 
+func (x *GetLease) GetInstances() bool {
+	if x != nil {
+		return x.Instances
+	}
+	return false
+}
+
 type GetLeaseResult struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Lease *LeaseInfo             `protobuf:"bytes,1,opt,name=lease,proto3" json:"lease,omitempty"`
 	// The checked grants that the session does not hold.
-	Lost          []*LostGrant `protobuf:"bytes,2,rep,name=lost,proto3" json:"lost,omitempty"`
-	Grants        []*Grant     `protobuf:"bytes,3,rep,name=grants,proto3" json:"grants,omitempty"`
-	NextGrants    []byte       `protobuf:"bytes,4,opt,name=next_grants,json=nextGrants,proto3" json:"next_grants,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Lost       []*LostGrant `protobuf:"bytes,2,rep,name=lost,proto3" json:"lost,omitempty"`
+	Grants     []*Grant     `protobuf:"bytes,3,rep,name=grants,proto3" json:"grants,omitempty"`
+	NextGrants []byte       `protobuf:"bytes,4,opt,name=next_grants,json=nextGrants,proto3" json:"next_grants,omitempty"`
+	// A hash of the revisions of the session's instances, which is not 0.
+	InstancesDigest uint64 `protobuf:"varint,5,opt,name=instances_digest,json=instancesDigest,proto3" json:"instances_digest,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *GetLeaseResult) Reset() {
@@ -169,6 +180,13 @@ func (x *GetLeaseResult) GetNextGrants() []byte {
 		return x.NextGrants
 	}
 	return nil
+}
+
+func (x *GetLeaseResult) GetInstancesDigest() uint64 {
+	if x != nil {
+		return x.InstancesDigest
+	}
+	return 0
 }
 
 // Grant identifies a hold, a term, a claim, a round of a barrier or a share of partitions.
@@ -1168,20 +1186,22 @@ var File_conclave_query_v1_lease_proto protoreflect.FileDescriptor
 
 const file_conclave_query_v1_lease_proto_rawDesc = "" +
 	"\n" +
-	"\x1dconclave/query/v1/lease.proto\x12\x11conclave.query.v1\x1a\x1bconclave/log/v1/marks.proto\x1a\x1bconclave/log/v1/types.proto\x1a\x1cconclave/query/v1/auth.proto\"\xa2\x01\n" +
+	"\x1dconclave/query/v1/lease.proto\x12\x11conclave.query.v1\x1a\x1bconclave/log/v1/marks.proto\x1a\x1bconclave/log/v1/types.proto\x1a\x1cconclave/query/v1/auth.proto\"\xc0\x01\n" +
 	"\bGetLease\x12\x19\n" +
 	"\blease_id\x18\x01 \x01(\x03R\aleaseId\x12\x12\n" +
 	"\x04keys\x18\x02 \x01(\bR\x04keys\x12.\n" +
 	"\x05check\x18\x03 \x03(\v2\x18.conclave.query.v1.GrantR\x05check\x12\x16\n" +
 	"\x06grants\x18\x04 \x01(\bR\x06grants\x12\x1f\n" +
 	"\vgrants_from\x18\x05 \x01(\fR\n" +
-	"grantsFrom\"\xc9\x01\n" +
+	"grantsFrom\x12\x1c\n" +
+	"\tinstances\x18\x06 \x01(\bR\tinstances\"\xf4\x01\n" +
 	"\x0eGetLeaseResult\x122\n" +
 	"\x05lease\x18\x01 \x01(\v2\x1c.conclave.query.v1.LeaseInfoR\x05lease\x120\n" +
 	"\x04lost\x18\x02 \x03(\v2\x1c.conclave.query.v1.LostGrantR\x04lost\x120\n" +
 	"\x06grants\x18\x03 \x03(\v2\x18.conclave.query.v1.GrantR\x06grants\x12\x1f\n" +
 	"\vnext_grants\x18\x04 \x01(\fR\n" +
-	"nextGrants\"\x8a\x01\n" +
+	"nextGrants\x12)\n" +
+	"\x10instances_digest\x18\x05 \x01(\x04R\x0finstancesDigest\"\x8a\x01\n" +
 	"\x05Grant\x12,\n" +
 	"\x05thing\x18\x01 \x01(\x0e2\x16.conclave.log.v1.ThingR\x05thing\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x14\n" +

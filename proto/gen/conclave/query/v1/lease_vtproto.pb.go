@@ -50,6 +50,16 @@ func (m *GetLease) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.Instances {
+		i--
+		if m.Instances {
+			dAtA[i] = 1
+		} else {
+			dAtA[i] = 0
+		}
+		i--
+		dAtA[i] = 0x30
+	}
 	if len(m.GrantsFrom) > 0 {
 		i -= len(m.GrantsFrom)
 		copy(dAtA[i:], m.GrantsFrom)
@@ -126,6 +136,11 @@ func (m *GetLeaseResult) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 	if m.unknownFields != nil {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
+	}
+	if m.InstancesDigest != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.InstancesDigest))
+		i--
+		dAtA[i] = 0x28
 	}
 	if len(m.NextGrants) > 0 {
 		i -= len(m.NextGrants)
@@ -1078,6 +1093,9 @@ func (m *GetLease) SizeVT() (n int) {
 	if l > 0 {
 		n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
 	}
+	if m.Instances {
+		n += 2
+	}
 	n += len(m.unknownFields)
 	return n
 }
@@ -1107,6 +1125,9 @@ func (m *GetLeaseResult) SizeVT() (n int) {
 	l = len(m.NextGrants)
 	if l > 0 {
 		n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
+	}
+	if m.InstancesDigest != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.InstancesDigest))
 	}
 	n += len(m.unknownFields)
 	return n
@@ -1548,6 +1569,15 @@ func (m *GetLease) UnmarshalVT(dAtA []byte) error {
 				m.GrantsFrom = []byte{}
 			}
 			iNdEx = postIndex
+		case 6:
+			var v int
+			value, next, bad := decode.Varint(dAtA, iNdEx, wire)
+			if bad != nil {
+				return bad
+			}
+			iNdEx = next
+			v = int(value)
+			m.Instances = bool(v != 0)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
@@ -1645,6 +1675,14 @@ func (m *GetLeaseResult) UnmarshalVT(dAtA []byte) error {
 				m.NextGrants = []byte{}
 			}
 			iNdEx = postIndex
+		case 5:
+			m.InstancesDigest = 0
+			value, next, bad := decode.Varint(dAtA, iNdEx, wire)
+			if bad != nil {
+				return bad
+			}
+			iNdEx = next
+			m.InstancesDigest = uint64(value)
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])

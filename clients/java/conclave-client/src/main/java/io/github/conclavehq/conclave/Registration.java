@@ -37,7 +37,9 @@ public final class Registration extends Loop {
     /** A reservation that waits for another process to give up the ID. */
     private @Nullable InstanceReservation standby;
     /** Whether the server may have missed a change. */
-    private boolean unsent;
+    private volatile boolean unsent;
+    /** The session's digest of its instances before the last check, or 0. */
+    private long checkedDigest;
 
     /** The error of the health check, while that says that the instance is down. */
     private volatile String checkError = "";
@@ -206,8 +208,12 @@ public final class Registration extends Loop {
 
     /** Checks the instance, and returns the pause until the next step. It throws if another client has removed it. */
     private double monitor(Lease lease) {
+        long digest = lease.instancesDigest();
         try {
-            update(lease);
+            if (digest == 0 || digest != checkedDigest || unsent || !checkError.isEmpty()) {
+                update(lease);
+                checkedDigest = digest;
+            }
         } catch (ConclaveException e) {
             if (Errors.is(e, Reason.INSTANCE_NOT_FOUND, Reason.INSTANCE_EXISTS) && hasLease(lease)) {
                 throw Errors.of(Reason.LOST, "another client has deregistered " + this);
@@ -236,6 +242,7 @@ public final class Registration extends Loop {
         try {
             register(rpc.config.timeoutMs());
             backoff.reset();
+            checkedDigest = 0;
             return settings.ttlMs() / 3.0;
         } catch (ConclaveException e) {
             if (!stop.aborted() && !Errors.isTransient(e) && !Errors.is(e, Reason.INSTANCE_EXISTS)) {

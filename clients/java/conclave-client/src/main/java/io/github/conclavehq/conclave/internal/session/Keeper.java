@@ -30,6 +30,9 @@ final class Keeper {
     /** The namespace's revision at the last renewal, or the maximum if the node did not report it. */
     private long revision;
 
+    private volatile boolean hasInstances;
+    private volatile long instancesDigest;
+
     /**
      * The attempts for one renewal. Its signal aborts after a success, or when the session has ended. {@code silent} has
      * those without a response.
@@ -61,6 +64,11 @@ final class Keeper {
             double intervalMs = ttlMs / 3 * ThreadLocalRandom.current().nextDouble(0.9, 1);
             timer = rpc.threads.after(intervalMs + Math.min(tookMs, ttlMs / 6) - sent.ageMs(), () -> renew(true));
         }
+    }
+
+    long instancesDigest() {
+        hasInstances = true;
+        return instancesDigest;
     }
 
     synchronized void stop() {
@@ -163,6 +171,7 @@ final class Keeper {
                 .leaseId(lease.id)
                 .check(Grants.toWire(listed))
                 .routine(attempt.routine());
+        request.instances(attempt.routine() && hasInstances);
         request.namespace = lease.namespace;
         request.traffic = Traffic.RENEWAL;
         Wire.RenewLeaseResponse renewed =
@@ -191,6 +200,7 @@ final class Keeper {
             }
             lease.deadline.extend(sent);
             revision = renewed.revision == 0 ? Long.MAX_VALUE : renewed.revision;
+            instancesDigest = renewed.instancesDigest;
             round = null;
             schedule(sent, tookMs);
         }

@@ -152,6 +152,11 @@ public final class Lease {
         keeper.schedule(sent, 0);
     }
 
+    /** Returns what the last renewal has reported about its instances, or 0. Renewals ask from the first call on. */
+    public long instancesDigest() {
+        return keeper.instancesDigest();
+    }
+
     /** Reads the clock, and reports whether the application can still use the session. */
     public boolean alive() {
         deadline.poll();

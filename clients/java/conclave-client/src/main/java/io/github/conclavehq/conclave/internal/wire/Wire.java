@@ -5377,11 +5377,14 @@ public final class Wire {
     public RenewLeaseRequest check(List<Grant> v) { check = v; return this; }
     public boolean routine = false;
     public RenewLeaseRequest routine(boolean v) { routine = v; return this; }
+    public boolean instances = false;
+    public RenewLeaseRequest instances(boolean v) { instances = v; return this; }
     void writeFields(JsonGenerator g) throws IOException {
       if (!namespace.isEmpty()) { g.writeFieldName("namespace"); g.writeString(namespace); }
       if (leaseId != 0) { g.writeFieldName("leaseId"); Json.writeLong(g, leaseId); }
       if (!check.isEmpty()) { g.writeFieldName("check"); g.writeStartArray(); for (var v : check) v.write(g); g.writeEndArray(); }
       if (routine != false) { g.writeFieldName("routine"); g.writeBoolean(routine); }
+      if (instances != false) { g.writeFieldName("instances"); g.writeBoolean(instances); }
     }
     public static RenewLeaseRequest read(JsonParser p) throws IOException {
       var m = new RenewLeaseRequest();
@@ -5391,6 +5394,7 @@ public final class Wire {
           case "leaseId" -> m.leaseId = Json.readLong(p);
           case "check" -> { m.check = new ArrayList<>(); for (Json.beginArray(p); Json.nextItem(p); ) m.check.add(Grant.read(p)); }
           case "routine" -> m.routine = p.getBooleanValue();
+          case "instances" -> m.instances = p.getBooleanValue();
           default -> p.skipChildren();
         }
       }
@@ -5408,12 +5412,15 @@ public final class Wire {
     public RenewLeaseResponse revision(long v) { revision = v; return this; }
     public boolean disconnected = false;
     public RenewLeaseResponse disconnected(boolean v) { disconnected = v; return this; }
+    public long instancesDigest = 0;
+    public RenewLeaseResponse instancesDigest(long v) { instancesDigest = v; return this; }
     void writeFields(JsonGenerator g) throws IOException {
       if (ttl != null) { g.writeFieldName("ttl"); Json.writeDuration(g, ttl); }
       if (clusterId != 0) { g.writeFieldName("clusterId"); Json.writeUnsigned(g, clusterId); }
       if (checked != null) { g.writeFieldName("checked"); checked.write(g); }
       if (revision != 0) { g.writeFieldName("revision"); Json.writeLong(g, revision); }
       if (disconnected != false) { g.writeFieldName("disconnected"); g.writeBoolean(disconnected); }
+      if (instancesDigest != 0) { g.writeFieldName("instancesDigest"); Json.writeUnsigned(g, instancesDigest); }
     }
     public static RenewLeaseResponse read(JsonParser p) throws IOException {
       var m = new RenewLeaseResponse();
@@ -5424,6 +5431,7 @@ public final class Wire {
           case "checked" -> m.checked = GrantCheck.read(p);
           case "revision" -> m.revision = Json.readLong(p);
           case "disconnected" -> m.disconnected = p.getBooleanValue();
+          case "instancesDigest" -> m.instancesDigest = Json.readUnsigned(p);
           default -> p.skipChildren();
         }
       }
