@@ -228,7 +228,11 @@ func (p *pipe) decided(ctx context.Context, began time.Time, g *group, outcomes 
 	}
 	for _, read := range reads {
 		read.minIndex, read.committed = applied, true
-		p.work.Go(func() { p.run(began, read) })
+		if len(g.calls) == 1 { // no other response waits, and a new goroutine would first have to grow its stack
+			p.run(began, read)
+		} else {
+			p.work.Go(func() { p.run(began, read) })
+		}
 	}
 	return answers
 }
