@@ -10,6 +10,7 @@ import (
 	"os"
 	"os/exec"
 	"strings"
+	"sync"
 	"syscall"
 	"testing"
 	"testing/synctest"
@@ -152,13 +153,14 @@ func TestKillDoesNotWaitForTheProcessList(t *testing.T) {
 			overdue, end := context.WithCancel(t.Context())
 			defer end()
 			defer func() { listProcesses = process.List }()
-			ended := make(chan exit, 2)
+			ended := make(chan exit, 1)
+			report := sync.OnceFunc(func() { ended <- exit{} }) // the list is read until the killed processes are gone
 			listProcesses = func() []process.Info {
 				end()
 				if text, err := io.ReadAll(out); err != nil || len(text) > 0 {
 					t.Errorf("the command printed %q, %v", text, err)
 				}
-				ended <- exit{}
+				report()
 				return nil
 			}
 			kill(overdue, &processTree{process: cmd.Process, id: cmd.Process.Pid}, ended)
