@@ -146,7 +146,8 @@ var callCases = map[string]func(*rig){
 		r.do("add", fields{"name": "c"})
 		r.RejectPipelines() // as such a node does
 		r.Handle("AddCounter", (*proxy.Call).Misdirected)
-		m := r.start("add", fields{"name": "c", "timeout_ms": time.Second}).response()
+		// Each attempt gets half of the remaining time, and the first to each node needs a TLS handshake.
+		m := r.start("add", fields{"name": "c", "timeout_ms": 4 * time.Second}).response()
 		r.require(m.Error != "" && strings.Contains(m.Message, "--host-whitelist"), "got %q (%s)", m.Error, m.Message)
 	},
 
