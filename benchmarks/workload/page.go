@@ -41,6 +41,8 @@ func Page() []Section {
 				"waits for the TTL too. Conclave and etcd have three nodes with TLS and authentication. ZooKeeper and PostgreSQL (an advisory lock) have one, with neither."),
 		section("Service registration", "curator-removal dns-10000",
 			"A process with 30 instances is killed, and a watcher times their removal. Each has its own session with a TTL of 10 s, and without `release_on_disconnect`."),
+		section("Heartbeats and deployments", "heartbeats holding deployment registrations",
+			"One node unless noted. In etcd, a lock and an instance are leased keys. CPU and memory are those of all nodes together, and a deployment's CPU time is per replacement."),
 		section("Job queues", `jetstream-0ms-enqueue jetstream-0ms-backlog-1 jetstream-0ms-backlog-16 jetstream-0ms-backlog-256
 			jetstream-0ms-deep-256 jetstream-0ms-plain-ack-256 jetstream-0ms-wake
 			jetstream-10ms-enqueue jetstream-10ms-backlog-1 jetstream-10ms-backlog-16 jetstream-10ms-backlog-256 jetstream-10ms-plain-ack-256 jetstream-10ms-wake
@@ -57,7 +59,7 @@ func Page() []Section {
 		section("Each recipe in each client", "languages-1 languages-200",
 			"One node, and one process with so many threads, tasks or handlers. Go's column has the time per operation, and the server's CPU time for it.\n"+
 				"The other columns have the ratios to those two. A watch is opened for one put. Locks, terms and instances are taken and released without contention."),
-		section("Footprint", "idle idle-3 bounds-steady bounds-overwrite bounds-overwrite-256 sessions heartbeats",
+		section("Footprint", "idle idle-3 bounds-steady bounds-overwrite bounds-overwrite-256 sessions shell-lock",
 			"One node unless noted. Memory is resident memory, for all nodes together. Anonymous memory excludes mapped files: the program, and etcd's database.\n"+
 				"Both systems have etcd's heartbeat interval of 100 ms. With its default of 60 ms, an idle Conclave needs more CPU time than shown."),
 		section("Large operations", "kubernetes kubernetes-sustained bounds-compact bounds-delete backup",
