@@ -13,6 +13,7 @@ import (
 
 	"github.com/conclavehq/conclave/internal/dev/testkit"
 	"github.com/conclavehq/conclave/internal/dev/testtier"
+	"github.com/conclavehq/conclave/internal/pause"
 	"github.com/conclavehq/conclave/test/rig/launch"
 	"github.com/conclavehq/conclave/test/rig/manual"
 )
@@ -127,8 +128,8 @@ func (i installation) keepRunning(t *testing.T, command, want string) (interrupt
 		}
 	})
 	t.Cleanup(interrupt)
-	for deadline := time.Now().Add(5 * time.Minute); !strings.Contains(p.Output(), want); time.Sleep(20 * time.Millisecond) { // it may compile first
-		if !p.Runs() || time.Now().After(deadline) {
+	for ctx := testkit.Within(t, 5*time.Minute); !strings.Contains(p.Output(), want); { // it may compile first
+		if !p.Runs() || !pause.For(ctx, 20*time.Millisecond) {
 			t.Fatalf("%s%s", command, p.Output())
 		}
 	}
