@@ -206,6 +206,16 @@ func (m *Machine) view() (*store.View, error) {
 	return view, err
 }
 
+// hotView opens a hot view, or returns nil.
+func (m *Machine) hotView() *store.View {
+	m.mu.RLock()
+	defer m.mu.RUnlock()
+	if m.mu.db == nil || m.quarantined.Load() {
+		return nil
+	}
+	return m.mu.db.HotView()
+}
+
 // DiskBytes returns the size of the current DB, including the writes that are still in memory.
 func (m *Machine) DiskBytes() int64 {
 	m.mu.RLock()

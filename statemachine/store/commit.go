@@ -102,4 +102,5 @@ func (b *Batch) reset() {
 		b.dirty, b.changed, b.undo = nil, nil, nil
 	}
 	b.changes++
+	b.db.unlockHot()
 }

@@ -36,9 +36,12 @@ type DB struct {
 	witnessing sync.Mutex // held while witness is updated
 	witness    witness
 
-	// hot has all records of hot and derived tables. It belongs to the apply goroutine.
-	hot   btree.Map[string, *hotRecord]
-	batch *Batch
+	// hot has all records of hot and derived tables. Only the apply goroutine changes it. That holds hotMu
+	// from the first change of a batch until its end, and hotLocked is set meanwhile.
+	hot       btree.Map[string, *hotRecord]
+	hotMu     sync.RWMutex
+	hotLocked bool
+	batch     *Batch
 	// recent has recently written and read records, and heads the first bytes of large ones; commits is the number of the last
 	// commit.
 	recent  *recent

@@ -7,6 +7,7 @@
 // through it, and commits it: each Raft update is one batch, which Pebble gets
 // atomically (promise S1). All other goroutines read through a View, which is the state after one
 // commit. It waits for nobody, except when it is opened: until Pebble has the last commit.
+// A hot view reads a few hot records from memory instead, between two batches (hot_view.go).
 //
 // # Where records are
 //

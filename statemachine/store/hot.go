@@ -50,6 +50,7 @@ func (b *Batch) setHot(record *hotRecord, value []byte, persist bool) {
 
 // replaceHot changes a record's value, and adds it to the map or removes it if needed.
 func (b *Batch) replaceHot(record *hotRecord, value []byte) {
+	b.db.lockHot()
 	b.db.hotUse.add(record.key, hotSize(record.key, value)-hotSize(record.key, record.value))
 	switch {
 	case value == nil:
@@ -62,6 +63,7 @@ func (b *Batch) replaceHot(record *hotRecord, value []byte) {
 
 // Unload frees the memory of the hot and derived tables. Afterwards, only views may be used.
 func (d *DB) Unload() {
+	d.lockHot()
 	d.hot.Clear()
 	d.hotUse.clear()
 }

@@ -13,8 +13,11 @@ import (
 // If a read fails, Get returns nil and Scan stops. Err returns the error.
 type View struct {
 	db      *DB
-	*moment // nil when closed
+	*moment // nil when closed, and in a hot view
 	err     error
+	// hot is set while a hot view is open, and hotReads counts its records. See hot_view.go.
+	hot      bool
+	hotReads int
 }
 
 // View opens a view of the last commit.
@@ -29,6 +32,9 @@ func (d *DB) View() (*View, error) {
 // Get returns the value of a record, nil if there is none. It stays valid and must not
 // be changed.
 func (v *View) Get(key []byte) []byte {
+	if v.hot {
+		return v.getHot(key)
+	}
 	kept := keptInRecent(view(key))
 	if kept {
 		if value, known := v.db.recent.get(view(key), v.at); known {
@@ -46,6 +52,10 @@ func (v *View) Get(key []byte) []byte {
 // Scan calls visit for the records in [from, to), in key order, until it returns false.
 // Keys and values stay valid. A nil to means no upper bound.
 func (v *View) Scan(from, to []byte, visit func(key, value []byte) bool) {
+	if v.hot {
+		v.scanHot(from, to, visit)
+		return
+	}
 	v.Walk(from, to, keeping(visit))
 }
 
@@ -99,6 +109,10 @@ func (v *View) Count(from, to []byte) (n int64) {
 
 // walk calls visit at each record in [from, to), until it returns false.
 func (v *View) walk(from, to []byte, visit func(*pebble.Iterator) bool) {
+	if v.hot {
+		v.err = ErrNotHot
+		return
+	}
 	c, err := v.db.newCursor(v.snapshot, v.at, from, to)
 	if err != nil {
 		v.fail(fmt.Errorf("store: scan: %w", err))
@@ -133,6 +147,10 @@ func (v *View) Err() error { return v.err }
 
 // Close closes the view. Further calls do nothing.
 func (v *View) Close() error {
+	if v.hot {
+		v.hot = false
+		v.db.hotMu.RUnlock()
+	}
 	if v.moment == nil {
 		return nil
 	}
