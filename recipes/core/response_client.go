@@ -76,8 +76,9 @@ func (c *dedupeClient) largeKey(sequence uint64) []byte {
 // find returns the encoded result of a sequence, nil if there is none, as for nearly
 // every request.
 func (c *dedupeClient) find(sequence uint64) []byte {
-	c.group.key = c.groupKey(sequence)
-	c.group.record = c.tx.Get(c.group.key)
+	if c.group.key = c.groupKey(sequence); c.known { // the lookup would miss each cache, and each session begins with a new client
+		c.group.record = c.tx.Get(c.group.key)
+	}
 	return resultIn(c.tx, c.group.record, c.name, sequence)
 }
 
