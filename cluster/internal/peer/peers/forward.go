@@ -3,6 +3,7 @@ package peers
 import (
 	"context"
 	"errors"
+	"math"
 	"runtime"
 	"sync"
 	"time"
@@ -20,7 +21,7 @@ import (
 type peerStream = connect.BidiStreamForClientSimple[peerv1.ProposeRequest, peerv1.ProposeResponse]
 
 // forwarder sends commands to a peer that leads, over one stream. Commands that arrive
-// while a message is being sent go together in the next one.
+// while a message is being sent go together in the next one, and so do those that may wait.
 type forwarder struct {
 	service func() peerv1connect.PeerServiceClient
 
@@ -34,6 +35,9 @@ type forwarder struct {
 		queue   forwardQueue
 		// sent has the calls that wait for a response on the current stream.
 		sent map[uint64]*forwardCall
+		// last is when the last message was taken. flush wakes the sender at due, for the calls that may wait.
+		last, due time.Time
+		flush     *time.Timer
 	}
 }
 
@@ -89,15 +93,17 @@ func (f *forwarder) propose(ctx context.Context, shard uint64, proposals []Propo
 		f.mu.Unlock()
 		return nil, api.ErrStopped
 	}
+	pause := time.Duration(math.MaxInt64)
 	for i := range group.calls {
+		pause = min(pause, proposals[i].Pause)
 		f.mu.nextID++
 		group.calls[i] = forwardCall{id: f.mu.nextID, shard: shard, command: proposals[i].Command, group: group}
 		f.mu.queue.add(&group.calls[i])
 	}
+	waits := pause > 0 && len(proposals) > 0 && f.flushAtLocked(f.mu.last.Add(pause))
 	f.mu.Unlock()
-	select {
-	case f.wake <- struct{}{}:
-	default:
+	if !waits {
+		f.signal()
 	}
 	for {
 		select {
@@ -110,6 +116,28 @@ func (f *forwarder) propose(ctx context.Context, shard uint64, proposals []Propo
 			f.forget(group, func(int) bool { return true })
 		}
 	}
+}
+
+func (f *forwarder) signal() {
+	select {
+	case f.wake <- struct{}{}:
+	default:
+	}
+}
+
+// flushAtLocked has the queue sent at a time or earlier. It returns false if that time has passed.
+func (f *forwarder) flushAtLocked(due time.Time) bool {
+	now := time.Now()
+	switch {
+	case !due.After(now):
+		return false
+	case f.mu.flush == nil:
+		f.mu.due, f.mu.flush = due, time.AfterFunc(due.Sub(now), f.signal)
+	case !f.mu.due.After(now) || due.Before(f.mu.due):
+		f.mu.due = due
+		f.mu.flush.Reset(due.Sub(now))
+	}
+	return true
 }
 
 // forget ends the selected calls of a group that have not ended.
@@ -211,6 +239,7 @@ func (f *forwarder) next() *peerv1.ProposeRequest {
 	if len(calls) == 0 {
 		return nil
 	}
+	f.mu.last = time.Now()
 	request := &peerv1.ProposeRequest{Proposals: make([]*peerv1.Proposal, len(calls))}
 	for i, call := range calls {
 		f.mu.sent[call.id] = call

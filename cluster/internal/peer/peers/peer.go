@@ -63,6 +63,8 @@ type Proposal struct {
 	Command []byte
 	// Repeatable is set if the command has a request ID, and so is idempotent.
 	Repeatable bool
+	// Pause is how long after the previous message it may wait for other commands.
+	Pause time.Duration
 }
 
 // Forwarded is the outcomes of commands that were forwarded together.

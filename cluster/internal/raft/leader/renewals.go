@@ -24,6 +24,11 @@ const (
 	routineShare, routinePause = 64, 100 * time.Millisecond
 )
 
+// RoutinePause returns how far apart routine renewals may be sent, given the time until the shard's first lease deadline.
+func RoutinePause(untilDue time.Duration) time.Duration {
+	return min(untilDue/routineShare, routinePause)
+}
+
 // renewalsWaitLocked reports whether the only queued batch waits for more renewals. Any other command ends the wait.
 func (l *Leader) renewalsWaitLocked(now time.Time) bool {
 	next, pause := l.mu.queue[0], time.Duration(0)
@@ -33,7 +38,7 @@ func (l *Leader) renewalsWaitLocked(now time.Time) bool {
 	case next.urgency == entry.Routine && n < MaxBatchOps:
 		pause = renewalPause
 		if due, ok := l.config.NextLeaseDue(); ok {
-			pause = min(max(l.clock.timeUntil(due)/routineShare, renewalPause), routinePause)
+			pause = max(RoutinePause(l.clock.timeUntil(due)), renewalPause)
 		}
 	}
 	wait := pause - now.Sub(l.mu.renewed)

@@ -116,6 +116,15 @@ func (r *Replica) ID() uint64 { return r.id }
 // State returns the replica's state machine. Its contents may be stale; see Query.
 func (r *Replica) State() State { return r.state }
 
+// RoutinePause is leader.RoutinePause for this replica's state. It is 0 if that has no lease.
+func (r *Replica) RoutinePause() time.Duration {
+	due, ok := r.machine.NextLeaseDue()
+	if !ok {
+		return 0
+	}
+	return leader.RoutinePause(time.Duration(due-r.machine.Clock()) * time.Millisecond)
+}
+
 // Leader returns the component that batches and proposes commands while this replica leads.
 func (r *Replica) Leader() *leader.Leader { return r.asLeader }
 

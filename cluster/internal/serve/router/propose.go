@@ -36,7 +36,7 @@ func (r *Router) ProposeAll(ctx context.Context, shard uint64, cmds []*logv1.Com
 	defer cancel()
 	r.proposals.Pending.Add(int64(len(cmds)))
 	all := round{router: r, shard: shard, decided: decided}
-	size, awaited := 0, false
+	size := 0
 	for _, cmd := range cmds {
 		if id := cmd.GetNamespaceId(); id > api.DefaultNamespaceID {
 			cmd.FirstRevision = r.catalog.NamespaceByID(id).GetFirstRevision()
@@ -63,14 +63,14 @@ func (r *Router) ProposeAll(ctx context.Context, shard uint64, cmds []*logv1.Com
 			all.over = append(all.over, api.Outcome{Index: i, Err: err})
 			continue
 		}
-		awaited = awaited || entry.UrgencyOf(command) != entry.Routine
+		all.awaited = all.awaited || entry.UrgencyOf(command) != entry.Routine
 		repeatable := cmd.GetRequestId() != nil || entry.IsPoll(cmd.GetUpdateInstance())
 		all.open = append(all.open, submission{index: i, command: command, repeatable: repeatable})
 	}
 	all.deliver()
 	began := time.Now()
 	all.run(ctx)
-	if awaited { // routine commands wait on purpose
+	if all.awaited { // routine commands wait on purpose
 		r.proposals.Latency.Observe(time.Since(began))
 	}
 }

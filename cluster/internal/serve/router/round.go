@@ -3,6 +3,7 @@ package router
 import (
 	"context"
 	"errors"
+	"time"
 
 	"github.com/conclavehq/conclave/cluster/api"
 	"github.com/conclavehq/conclave/cluster/internal/peer/locator"
@@ -26,6 +27,8 @@ type round struct {
 	router  *Router
 	shard   uint64
 	decided func([]api.Outcome)
+	// awaited is set unless all commands are routine.
+	awaited bool
 
 	open []submission  // for the next attempt
 	over []api.Outcome // decided, but not delivered
@@ -71,9 +74,9 @@ func (r *round) attempt(ctx context.Context, leading locator.Leader) {
 	var forwarded peers.Forwarded
 	err := leader.ErrNotApplied // this node does not know the leader's record
 	if p := r.router.locator.Peer(leading.Node); p != nil {
-		proposals := make([]peers.Proposal, len(open))
+		proposals, pause := make([]peers.Proposal, len(open)), r.forwardPause()
 		for i, s := range open {
-			proposals[i] = peers.Proposal{Command: s.command, Repeatable: s.repeatable}
+			proposals[i] = peers.Proposal{Command: s.command, Repeatable: s.repeatable, Pause: pause}
 		}
 		forwarded, err = p.Forward(ctx, r.shard, proposals, leading.Moved)
 		if err == nil && leading.Reported {
@@ -89,6 +92,16 @@ func (r *round) attempt(ctx context.Context, leading locator.Leader) {
 		}
 	}
 	r.deliver()
+}
+
+// forwardPause lets routine commands share messages to the leader. One for each would cost more than the rest of a renewal.
+func (r *round) forwardPause() time.Duration {
+	if !r.awaited {
+		if local, ok := r.router.replicas.Replica(r.shard); ok {
+			return local.RoutinePause() / 2
+		}
+	}
+	return 0
 }
 
 // local has this node propose the commands, and delivers the outcomes of each log entry
