@@ -16,9 +16,7 @@ func (p *pipe) read() {
 	linger := time.NewTimer(readerLinger)
 	for p.mayWait() && p.awaitTurn(linger) {
 		calls, err := p.receive()
-		for p.brief(calls) {
-			p.serve(calls)
-			p.work.Done()
+		for p.keepsTurn(calls) {
 			calls, err = p.receive()
 		}
 		if calls == nil {
@@ -35,6 +33,23 @@ func (p *pipe) read() {
 		p.work.Done()
 		linger.Reset(readerLinger)
 	}
+}
+
+// keepsTurn carries out or hands over the calls if that needs no other reader, and reports whether it has.
+func (p *pipe) keepsTurn(calls []*conclavev1.Call) bool {
+	switch {
+	case p.brief(calls):
+		p.serve(calls)
+		p.work.Done()
+	case len(calls) == 1 && calls[0].GetProcedure() == conclavev1.Procedure_PROCEDURE_LEASE_RENEW_LEASE: // its stream is mostly idle
+		p.workers.run(func() {
+			defer p.work.Done()
+			p.serveBeside(calls)
+		})
+	default:
+		return false
+	}
+	return true
 }
 
 // serveBeside is serve while the stream is read. Each further message in progress counts with its goroutine.

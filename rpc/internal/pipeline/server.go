@@ -58,11 +58,12 @@ type Server struct {
 	procedures table
 	numbers    map[string]conclavev1.Procedure // by path
 	upgrades   upgrades
+	workers    workers
 }
 
 // New returns a server.
 func New(config Config) *Server {
-	s := &Server{Config: config, procedures: tableOf(config.Procedures), numbers: make(map[string]conclavev1.Procedure)}
+	s := &Server{Config: config, procedures: tableOf(config.Procedures), numbers: make(map[string]conclavev1.Procedure), workers: make(workers)}
 	for _, p := range config.Procedures {
 		s.numbers[p.Path] = p.Number
 	}
