@@ -208,7 +208,7 @@ func (g *group) bounded(ctx context.Context) (context.Context, context.CancelFun
 // decided returns the answers to changes of a group. Those that wait or read first are answered later.
 func (p *pipe) decided(ctx context.Context, began time.Time, g *group, outcomes []api.Outcome) *answers {
 	answers := p.answers(began, len(outcomes))
-	answers.leader = p.Cluster.LeaderURLs(g.key.shard)
+	answers.leader = p.writeHint(g.key.shard, began, len(outcomes))
 	var reads []*group
 	applied := uint64(0)
 	for _, o := range outcomes {
@@ -280,9 +280,7 @@ func (p *pipe) ask(ctx context.Context, began time.Time, g *group) {
 
 // putRead sends the answers to reads of a group.
 func (p *pipe) putRead(g *group, answers *answers) {
-	if p.ReadHint != nil {
-		answers.leader = p.ReadHint(g.key.shard)
-	}
+	answers.leader = p.readHint(g.key.shard)
 	p.put(answers)
 }
 
