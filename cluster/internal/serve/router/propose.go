@@ -63,8 +63,9 @@ func (r *Router) ProposeAll(ctx context.Context, shard uint64, cmds []*logv1.Com
 			all.over = append(all.over, api.Outcome{Index: i, Err: err})
 			continue
 		}
-		all.awaited = all.awaited || entry.UrgencyOf(command) != entry.Routine
-		repeatable := cmd.GetRequestId() != nil || entry.IsPoll(cmd.GetUpdateInstance())
+		urgency := entry.UrgencyOf(command)
+		all.awaited = all.awaited || urgency != entry.Routine
+		repeatable := cmd.GetRequestId() != nil || urgency != entry.Urgent // the others are polls and plain renewals
 		all.open = append(all.open, submission{index: i, command: command, repeatable: repeatable})
 	}
 	all.deliver()
