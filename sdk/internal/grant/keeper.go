@@ -117,9 +117,9 @@ func (k *Keeper) run(ctx context.Context) {
 }
 
 // renew makes attempts until one succeeds, and returns it, or nil if the session has ended. The next
-// attempt follows quickly after a failure, and after a fifth of the TTL without a response. The earlier
+// attempt follows quickly after a failure, and after two thirds of the time left without a response. The earlier
 // one then remains open, because the cluster may be slow rather than the node silent. The client leaves
-// that node only if a later attempt succeeds first: reconnecting would prolong an overload.
+// that node only if a later attempt succeeds first. New connections prolong an overload, so both happen late.
 func (k *Keeper) renew(ctx context.Context, routine bool) *attempt {
 	var sending sync.WaitGroup
 	defer sending.Wait()
@@ -155,7 +155,7 @@ func (k *Keeper) renew(ctx context.Context, routine bool) *attempt {
 				case <-ctx.Done():
 				}
 			})
-			next.Reset(max(k.ttl/5, 20*time.Millisecond))
+			next.Reset(max(k.deadline.Left()*2/3, k.ttl/20))
 		case a := <-ended:
 			i := slices.Index(open, a.renewal)
 			if a.err == nil {

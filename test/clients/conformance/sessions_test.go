@@ -3,6 +3,7 @@ package conformance
 import (
 	"fmt"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"syscall"
 	"time"
@@ -95,7 +96,8 @@ var sessionCases = map[string]func(*rig){
 
 	// All nodes are slow. Moving waits and streams would add to their load, and so would renewing as often as before.
 	"SlowClusterIsNotLeft": func(r *rig) {
-		const ttl, slowness = 2 * ttl, 2 * ttl * 3 / 10
+		ttl, retried := r.failoverTTL(), make(chan struct{})
+		announce := sync.OnceFunc(func() { close(retried) })
 		r.take("m")
 		lock := r.start("lock", fields{"name": "m", "ttl_ms": ttl})
 		r.waiters("m", 1)
@@ -107,8 +109,12 @@ var sessionCases = map[string]func(*rig){
 			switch {
 			case res.Message == nil: // the token has expired
 			case slow.CompareAndSwap(nil, c):
-				r.elapse(slowness)
+				select {
+				case <-retried:
+				case <-r.ctx.Done():
+				}
 			case !c.Request.(*conclavev1.RenewLeaseRequest).GetRoutine():
+				announce()
 				c.Hang()
 			default:
 				next.CompareAndSwap(nil, c)
@@ -119,7 +125,7 @@ var sessionCases = map[string]func(*rig){
 		r.until("the next renewal", func() bool { return next.Load() != nil })
 		r.require(!lock.ended() && r.Count("AcquireMutex") == waits, "the wait was moved")
 		gap := next.Load().Arrived.Sub(slow.Load().Arrived)
-		r.require(gap > ttl*4/10, "the next renewal followed after %v", gap)
+		r.require(gap > ttl*44/100, "the next renewal followed after %v", gap)
 	},
 
 	"SlowGrantOfTheLease": func(r *rig) {

@@ -171,7 +171,7 @@ var sharingCases = map[string]func(*rig){
 			}
 			c.Pass()
 		})
-		r.elapse(ttl + ttl/2)
+		r.elapse(ttl + ttl/10)
 		r.require(hold.held() && r.mutex("m").Hold != nil, "the hold was lost")
 		// A new login also opens a connection, which can save the hold by chance.
 		renewals := r.Calls("RenewLease")
@@ -182,7 +182,7 @@ var sharingCases = map[string]func(*rig){
 	// The same, but a second endpoint fails, so the renewal must return to the first.
 	"Shared/SilentConnectionBesideADeadNode": func(r *rig) {
 		r.restart("CONCLAVE_ENDPOINTS=" + r.URLs[0] + "," + r.URLs[1])
-		const ttl = 2 * ttl
+		ttl := r.failoverTTL()
 		hold := r.lock(ttl)
 		var silenced atomic.Pointer[proxy.Call]
 		r.Handle("RenewLease", func(c *proxy.Call) {

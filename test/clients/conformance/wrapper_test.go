@@ -36,9 +36,9 @@ func wrapperDriver(t *testing.T, binary string) command {
 // of it for its child, so it needs a longer one to have as much time as a library.
 func (r *rig) failoverTTL() time.Duration {
 	if filepath.Base(r.driver.cmd.Path) == filepath.Base(string(cliDriver)) {
-		return 2 * ttl
+		return 3 * ttl
 	}
-	return ttl
+	return 2 * ttl
 }
 
 // stubbornLock makes the wrapper hold the mutex "m" for a child that ignores SIGTERM.

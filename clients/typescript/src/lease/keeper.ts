@@ -127,7 +127,7 @@ export class Keeper {
         if (failure.failOver) endpoints.failOver(node);
         if (!round.aborted) report(failure.error.message);
       });
-      const patienceMs = Math.max(lease.ttlMs / 5, 20);
+      const patienceMs = Math.max((lease.deadline.leftMs * 2) / 3, lease.ttlMs / 20);
       const ended = await settles(attempt, patienceMs, options);
       if (round.aborted) return;
       const delay = Math.min(backoff.next(1), lease.ttlMs / 10);

@@ -158,7 +158,7 @@ class Keeper:
             node = core.nodes.after(tried[-1].node)
         shared = not any(slow.shared and slow.node is node for slow in silent)
         attempt = _Attempt(node, left, now(), obsolete, shared, self._routine and not tried)
-        self._due = attempt.sent + max(self._lease.ttl / 5, 0.02)
+        self._due = attempt.sent + max((self._lease.until - attempt.sent) * 2 / 3, self._lease.ttl / 20)
         core.keepers.spawn(self._send(attempt))
         return attempt
 

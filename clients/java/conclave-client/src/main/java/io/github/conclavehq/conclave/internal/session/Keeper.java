@@ -134,8 +134,9 @@ final class Keeper {
                         false);
             });
         };
+        double patienceMs = Math.max(lease.deadline.leftMs() * 2 / 3, ttlMs / 20);
         Future<?> overdue =
-                rpc.threads.after(ttlMs / 5, () -> retry.accept(Failure.unavailable("no response from " + node.url)));
+                rpc.threads.after(patienceMs, () -> retry.accept(Failure.unavailable("no response from " + node.url)));
         rpc.threads.run(() -> {
             try {
                 send(attempt, current);
