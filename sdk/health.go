@@ -119,8 +119,8 @@ func (r *Registration) reportHealth(ctx context.Context) error {
 	if status == 0 {
 		return nil
 	}
-	// The known status may lag by a renewal interval. A keeper's updates carry the latest error that often.
-	if !overridden(r.Instance().Status, status) && (failure == nil || r.keeper != nil || time.Since(r.reported) < r.session.TTL()/3) {
+	// While the status stays, an update carries the latest error once in each renewal interval.
+	if !overridden(r.Instance().Status, status) && (failure == nil || time.Since(r.reported) < r.owner().TTL()/3) {
 		return nil
 	}
 	r.reported = time.Now()

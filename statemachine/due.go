@@ -140,12 +140,9 @@ func (m *Machine) RenewalDeadline(command []byte) (ms int64, ok bool) {
 	if !ok {
 		return 0, false
 	}
-	var err error
-	view := m.hotView()
-	if view == nil {
-		if view, err = m.view(); err != nil {
-			return 0, false
-		}
+	view, err := m.view()
+	if err != nil {
+		return 0, false
 	}
 	defer finishRead(view, &err)
 	remaining := core.ExpiresIn(m.newReader(context.Background(), view, keys.Namespace(namespace)), lease)

@@ -296,6 +296,9 @@ var balancerCases = map[string]func(*rig){
 		stores(http.StatusServiceUnavailable)
 		code.Store(http.StatusTeapot)
 		stores(http.StatusTeapot)
+		r.elapse(ttl) // until the renewals report an unchanged instance
+		code.Store(http.StatusGone)
+		stores(http.StatusGone)
 		began, updates, until := time.Now(), len(r.Calls("UpdateInstance")), checks.Load()+12
 		r.until("more checks", func() bool { return checks.Load() >= until })
 		updates = len(r.Calls("UpdateInstance")) - updates

@@ -102,7 +102,7 @@ class Registration(Block):
 
     @property
     def instance(self) -> Instance:
-        """The last known state. Changes by an administrator show within a third of the TTL."""
+        """The last known state. Changes by an administrator show within two thirds of the TTL."""
         return instance_from(self._instance)
 
     @blocking

@@ -267,7 +267,7 @@ class Registration(Bridge[_registration.Registration], Block):
 
     @property
     def instance(self) -> Instance:
-        """The last known state. Changes by an administrator show within a third of the TTL."""
+        """The last known state. Changes by an administrator show within two thirds of the TTL."""
         return self._sync.instance
 
     async def close(self) -> None:
