@@ -47,6 +47,9 @@ func (e *Edge) StepAside(current func() condition.Condition, served ...string) {
 	e.serving, e.servedAside = serving.NewGate(e.draining, current), served
 }
 
+// Lags reports whether this node's disk, CPU or network is much slower than those of the others.
+func (e *Edge) Lags() bool { return e.serving.Lags() }
+
 // WrapUnary wraps unary calls.
 func (e *Edge) WrapUnary(next connect.UnaryFunc) connect.UnaryFunc {
 	return func(ctx context.Context, req connect.AnyRequest) (res connect.AnyResponse, err error) {

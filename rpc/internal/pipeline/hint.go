@@ -5,31 +5,31 @@ import (
 	"time"
 )
 
-// frequentWrites is from how many changes in a second a client is referred to the leader, which saves it a hop.
+// A client is referred to the leader, which saves it a hop, after frequentWrites changes without a pause of writePause.
 // The others stay where they are, so that all nodes share the cost of their connections and renewals.
-const frequentWrites = 16
+const frequentWrites, writePause = 16, 500 * time.Millisecond
 
-// writeRate counts the changes of a stream in the current second.
-type writeRate struct {
-	mu    sync.Mutex
-	since time.Time
-	count int
+// writeRun counts the changes of a stream since its last pause.
+type writeRun struct {
+	mu       sync.Mutex
+	answered time.Time
+	count    int
 }
 
-// add counts changes, and reports whether they are frequent.
-func (w *writeRate) add(now time.Time, changes int) bool {
+// add counts changes that have just been decided, and reports whether they are frequent.
+func (w *writeRun) add(began time.Time, changes int) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if now.Sub(w.since) >= time.Second {
-		w.since, w.count = now, 0
+	if began.Sub(w.answered) >= writePause {
+		w.count = 0
 	}
-	w.count += changes
-	return w.count >= frequentWrites
+	w.answered, w.count = time.Now(), min(w.count+changes, frequentWrites)
+	return w.count == frequentWrites
 }
 
-// writeHint returns the URLs that the answers to changes recommend, or nil.
-func (p *pipe) writeHint(shard uint64, now time.Time, changes int) []string {
-	if p.writes.add(now, changes) {
+// writeHint returns the URLs that the answers to changes recommend, or nil. A slow node refers all writers (promise N1).
+func (p *pipe) writeHint(shard uint64, began time.Time, changes int) []string {
+	if p.writes.add(began, changes) || p.Edge.Lags() {
 		return p.Cluster.LeaderURLs(shard)
 	}
 	return p.readHint(shard)

@@ -56,7 +56,7 @@ type pipe struct {
 	open    openWaits
 	windows sync.Map // the *window of each call that is a stream, by ID
 	out     outbox
-	writes  writeRate
+	writes  writeRun
 
 	// turn holds a token for the goroutine that receives. over is closed when none will
 	// receive again. readers is how many wait for their turn; they are reused because

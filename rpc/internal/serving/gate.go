@@ -23,7 +23,7 @@ const (
 // Gate follows the condition of a node. It is safe for concurrent use.
 type Gate struct {
 	period, turn atomic.Pointer[context.Context]
-	slow         atomic.Bool
+	slow, lags   atomic.Bool
 }
 
 // NewGate returns a gate that follows a condition until draining is done. With nil, the node is never aside.
@@ -40,6 +40,7 @@ func (g *Gate) follow(draining context.Context, current func() condition.Conditi
 	var turned time.Time
 	for last := condition.Well; pause.For(draining, check); {
 		now := current()
+		g.lags.Store(now.Slow())
 		// A distant node keeps its watches, because its clients may be distant too.
 		g.slow.Store(now == condition.SlowDisk || now == condition.SlowCPU)
 		if g.Slow() && time.Since(turned) >= turnLasts {
@@ -86,3 +87,6 @@ func Aside(period context.Context) error {
 
 // Slow reports whether the node ends its watches from time to time.
 func (g *Gate) Slow() bool { return g.slow.Load() }
+
+// Lags is Slow, but includes a slow network.
+func (g *Gate) Lags() bool { return g.lags.Load() }

@@ -176,8 +176,8 @@ func (s slowLogins) RoundTrip(req *http.Request) (*http.Response, error) {
 	return s.RoundTripper.RoundTrip(req)
 }
 
-func TestLoginOutlastsARenewalAttempt(t *testing.T) {
-	const ttl = 5 * time.Second // an attempt gets a fifth
+func TestSessionSurvivesSlowLogins(t *testing.T) {
+	const ttl = 5 * time.Second
 	ctx := slow(t)
 	s := newExpiring(t)
 	s.must("AuthService/EnableAuth", `{}`)
