@@ -107,6 +107,7 @@ const work = async (..._: unknown[]) => console.log("work");
 const goPrelude = `package main
 import ("context"; "errors"; "fmt"; "net/http"; "os"; "time"; conclave "github.com/conclavehq/conclave/sdk")
 var (ctx = context.Background(); c *conclave.Client; s *conclave.Session; err error; snippets = map[string]func() error{})
+var _ http.Client // only the examples of 0.7.0 use this import
 func work(context.Context, ...any) error { fmt.Println("work"); return nil }
 func check(err error) { if err != nil { panic(err) } }
 func main() {
