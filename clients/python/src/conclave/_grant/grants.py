@@ -148,6 +148,8 @@ class Grant(Expiring):
     def alive(self) -> bool:
         if not self._session.alive():
             self.end_with_session()  # the thread that ended the session may not have got this far
+        if now() < min(self.until, self.time_limit):  # the session has looked for a fork
+            return not self.ended.fired
         if now() >= self.time_limit:
             end_lost(self, self.key.loss("timed out"))
         return super().alive()

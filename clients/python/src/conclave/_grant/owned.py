@@ -39,7 +39,7 @@ class Loss:
         source.ended.subscribe(self._follow_source)
 
     def _follow_source(self) -> None:
-        self._signal.fire(self._source.ended.error)
+        self._signal.fire_like(self._source.ended)
 
     def is_set(self) -> bool:
         if not self._source.alive() and not self._signal.fired:

@@ -99,7 +99,7 @@ class Job(Fenced, Payload):
         self.group = claimed.get("group", "")
         self.lane = claimed.get("lane", "")
         self._result: Data | None = None
-        self._report = report
+        self._report: Callable[[str], Awaitable[None]] | None = report  # None once `check` raises
         self._settled = Signal()  # the outcome is reported or discarded
         self._ended: bool | None = None  # whether the outcome has ended the job; None unless it was accepted
         self._confirm: Callable[[bool], None] = lambda _: None  # for a run that leaves that to its handler
@@ -131,7 +131,8 @@ class Job(Fenced, Payload):
     async def progress(self, note: str) -> None:
         """Stores a note, which the console and `Queue.get` show. It is cut to 1,024 printable bytes."""
         self.check()
-        await self._report(_truncate(str(note)))
+        if report := self._report:
+            await report(_truncate(str(note)))
 
     def set_result(self, result: Data) -> None:
         """Sets up to 64 KiB that are stored with the ack, by default for an hour."""
@@ -431,6 +432,7 @@ class Run:
     ) -> None:
         key, request = self._grant.key, self._request(**fields)
         self._grant.ended.fire(Closed(f"{key} is finished", "RELEASED"))
+        self._job._report = None  # a cycle, whose collection would add up to a third to the cost of a job
         try:
             if self._grant.acked:
                 return

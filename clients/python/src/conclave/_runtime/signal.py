@@ -48,6 +48,10 @@ class Signal:
             self._run(key)
         return True
 
+    def fire_like(self, source: "Signal") -> None:
+        """Fires with the error of a signal that has fired, without copying that error."""
+        self.fire(source._state[None][0])
+
     def subscribe(self, callback: Callable[[], object]) -> Callable[[], bool]:
         """Returns a function that unsubscribes, and reports whether that prevented the callback."""
         key = object()
