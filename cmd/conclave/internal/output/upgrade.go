@@ -31,7 +31,7 @@ func (u *Upgrade) Summary() string {
 	if u.Finalized {
 		return fmt.Sprintf("finalized, format %d is active; a rollback is not possible", u.ActiveFormat)
 	}
-	return fmt.Sprintf("not finalized, format %d is active; a rollback is possible to 0.7.0, for nodes that ran it", u.ActiveFormat)
+	return fmt.Sprintf("not finalized, format %d is active; a rollback is possible, for nodes that ran the previous release", u.ActiveFormat)
 }
 
 // Next says how the upgrade will be finalized. It is empty if it is.
