@@ -51,7 +51,7 @@ var patterns = map[Kind][]string{
 	Identity:      {"identity"},
 	Marker:        {"LOCK", "raft/LOCK", "raft/probe", "raft/*/*/logdb-*/LOCK", "sm/*/db-*/LOCK", "sm/*/db-*/marker.*", "sm/*/db-*/*.log"},
 	Metadata: {
-		"starts", "peers", "last-backup", "raft/dragonboat.ds", "raft/NODEHOST.ID",
+		"starts", "peers", "last-backup", "journal/*", "raft/dragonboat.ds", "raft/NODEHOST.ID",
 		"raft/probe", // also a marker, because it is empty until its first write
 		"raft/*/*/logdb-*/OPTIONS-*", "sm/*/copied", "sm/*/db-*/OPTIONS-*",
 	},
