@@ -85,7 +85,7 @@ spec:
           labelSelector: {matchLabels: {app.kubernetes.io/name: conclave}}
       containers:
         - name: conclave
-          image: conclave:0.8.0-dev
+          image: conclave:0.8.0
           command:
             - conclave
             - server
@@ -216,7 +216,7 @@ spec:
               type: RuntimeDefault
           containers:
             - name: backup
-              image: conclave:0.8.0-dev
+              image: conclave:0.8.0
               command: [conclave, snapshot, save, --all, --keep=24, --period=1h, /backups]
               env:
                 - {name: CONCLAVE_ENDPOINTS, value: "https://conclave:7400"}
@@ -288,7 +288,7 @@ spec:
           type: RuntimeDefault
       containers:
         - name: apply
-          image: conclave:0.8.0-dev
+          image: conclave:0.8.0
           command: [conclave, apply, --timeout=1m, -f, /etc/conclave-config/config.yaml]
           env:
             - {name: CONCLAVE_ENDPOINTS, value: "https://conclave:7400"}
@@ -363,7 +363,7 @@ spec:
           type: RuntimeDefault
       containers:
         - name: mark
-          image: conclave:0.8.0-dev
+          image: conclave:0.8.0
           command:
             - conclave
             - mark-founded

@@ -4,7 +4,7 @@
 
   <groupId>io.github.conclavehq</groupId>
   <artifactId>conclave-parent</artifactId>
-  <version>0.8.0-SNAPSHOT</version>
+  <version>0.8.0</version>
   <packaging>pom</packaging>
   <name>Conclave for Java</name>
   <description>Java libraries for the coordination service Conclave</description>

@@ -8,7 +8,7 @@ import (
 
 // Version is the program's version. A release build sets it with
 // -ldflags '-X github.com/conclavehq/conclave/internal/version.Version=v1.2.3'.
-var Version = "0.8.0-dev"
+var Version = "0.8.0"
 
 // built is the commit as `make build` sets it, which works where the go command finds none.
 var built string

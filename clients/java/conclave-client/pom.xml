@@ -4,7 +4,7 @@
   <parent>
     <groupId>io.github.conclavehq</groupId>
     <artifactId>conclave-parent</artifactId>
-    <version>0.8.0-SNAPSHOT</version>
+    <version>0.8.0</version>
   </parent>
 
   <artifactId>conclave-client</artifactId>

@@ -67,7 +67,7 @@ from .errors import (
     WaitTimeout,
 )
 
-__version__ = "0.8.0.dev0"
+__version__ = "0.8.0"
 
 if TYPE_CHECKING:
     from . import aio as aio
