@@ -41,6 +41,9 @@ func TestHungFollower(t *testing.T) {
 	holder := testkit.Value(dial(t, leader.ClientURL).NewSession(ctx))(t)
 	held := testkit.Value(holder.Mutex("job").Lock(ctx))(t)
 	native := dial(t, c.endpoints()...)
+	for range 20 { // a frequent writer moves to the leader
+		testkit.Value(native.Put(ctx, "k", "v"))(t)
+	}
 	waiter := testkit.Value(native.NewSession(ctx, conclave.WithReleaseOnDisconnect(time.Second)))(t)
 	granted := make(chan error, 1)
 	go func() {

@@ -72,7 +72,9 @@ func hungNode(s *site) {
 	n := must(s.Leader(s.ctx))
 	others, watcher := s.except(n), s.dial()
 	writer := s.at(others[0])
-	must(watcher.Put(s.ctx, "k", "")) // the watcher follows the leader
+	for range 20 { // a frequent writer moves to the leader
+		must(watcher.Put(s.ctx, "k", ""))
+	}
 	first := must(watcher.Put(s.ctx, "k", "first"))
 	ctx, cancel := context.WithTimeout(s.ctx, 2*givesWayWithin)
 	defer cancel()

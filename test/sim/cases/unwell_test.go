@@ -72,8 +72,12 @@ func (c *cluster) checkUnwell(ill illness, leads bool) {
 	}
 	c.elapse(40 * time.Second) // balancing has begun
 	n := c.leader()
-	client, err := c.Dial(c.ctx) // it follows the leader
+	client, err := c.Dial(c.ctx)
 	c.must(err)
+	for range 20 { // a frequent writer moves to the leader
+		_, err := client.Put(c.ctx, "k", "")
+		c.must(err)
+	}
 	probe := c.newProbe(client)
 	waiter, err := client.NewSession(c.ctx, conclave.WithTTL(10*time.Second))
 	c.must(err)
