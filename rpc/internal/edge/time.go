@@ -28,6 +28,9 @@ func LeavingTime(d time.Duration) time.Duration { return d - min(d/10, answerTim
 // Draining reports whether the server drains.
 func (e *Edge) Draining() bool { return e.draining.Err() != nil }
 
+// Drains returns a channel that is closed from then on.
+func (e *Edge) Drains() <-chan struct{} { return e.draining.Done() }
+
 // Aside returns why the node is aside, or nil if it is not.
 func (e *Edge) Aside() error { return e.serving.Aside() }
 

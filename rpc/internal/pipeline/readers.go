@@ -42,7 +42,7 @@ func (p *pipe) keepsTurn(calls []*conclavev1.Call) bool {
 		p.serve(calls)
 		p.work.Done()
 	case len(calls) == 1 && calls[0].GetProcedure() == conclavev1.Procedure_PROCEDURE_LEASE_RENEW_LEASE: // its stream is mostly idle
-		p.workers.run(func() {
+		p.workers.run(p.Edge.Drains(), func() {
 			defer p.work.Done()
 			p.serveBeside(calls)
 		})

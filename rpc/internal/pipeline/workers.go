@@ -9,16 +9,16 @@ const workerLinger = time.Second
 // a tenth of a renewal's CPU time.
 type workers chan func()
 
-// run runs a task on an idle worker, or else on a new one.
-func (w workers) run(task func()) {
+// run runs a task on an idle worker, or else on a new one, which is idle at most until stop is closed.
+func (w workers) run(stop <-chan struct{}, task func()) {
 	select {
 	case w <- task:
 	default:
-		go w.work(task)
+		go w.work(stop, task)
 	}
 }
 
-func (w workers) work(task func()) {
+func (w workers) work(stop <-chan struct{}, task func()) {
 	linger := time.NewTimer(workerLinger)
 	for {
 		task()
@@ -26,6 +26,8 @@ func (w workers) work(task func()) {
 		select {
 		case task = <-w:
 		case <-linger.C:
+			return
+		case <-stop:
 			return
 		}
 	}
