@@ -69,6 +69,8 @@ type pipeline struct {
 	// another pipeline has replaced this one.
 	identity atomic.Pointer[identity]
 	retired  atomic.Bool
+	// opened is set once a node has greeted this pipeline, or one that it has replaced.
+	opened atomic.Bool
 
 	mu      sync.Mutex // protects the fields below
 	running bool
@@ -199,6 +201,7 @@ func (p *pipeline) converse(ctx context.Context) {
 	fate := p.unopened
 	select {
 	case <-greeted:
+		p.opened.Store(true)
 		p.send(ctx, conv)
 		fate = p.broken
 		timeout.Reset(lastWords)

@@ -51,10 +51,13 @@ func (s *Services) Reconnect() {
 	p.mu.Lock()
 	open := p.open
 	p.mu.Unlock()
-	if open == nil {
-		return // one that is still connecting must be left to learn whether the node has pipelines
+	// One that is still connecting must be left to learn whether the node has pipelines. If that is known, renewals cannot wait for it.
+	if open == nil && !(p.renews && p.opened.Load()) {
+		return
 	}
-	if _, ok := open.carrier.(streamed); ok {
+	if open == nil {
+		replace(p.http)
+	} else if _, ok := open.carrier.(streamed); ok {
 		replace(p.http)
 	}
 	s.replace(p)
@@ -64,6 +67,7 @@ func (s *Services) Reconnect() {
 func (s *Services) replace(p *pipeline) {
 	next := newPipeline(p.client, p.owner)
 	next.http, next.upgrade, next.led, next.renews = p.http, p.upgrade, p.led, p.renews
+	next.opened.Store(p.opened.Load())
 	if s.pipeline.CompareAndSwap(p, next) {
 		p.retired.Store(true)
 		p.closeIfDrained()

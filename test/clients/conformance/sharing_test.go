@@ -179,6 +179,25 @@ var sharingCases = map[string]func(*rig){
 		r.require(renewals[1].Connection() != renewals[0].Connection(), "the retry used the silent connection")
 	},
 
+	// The same, but the first new connection reaches that node too. The next retry is due before its connecting times out.
+	twoSilentConnections: func(r *rig) {
+		const ttl = 10 * time.Second
+		r.restart("CONCLAVE_ENDPOINTS=" + r.URLs[0])
+		hold := r.lock(ttl)
+		var silenced atomic.Pointer[proxy.Call]
+		r.Handle("RenewLease", func(c *proxy.Call) {
+			if silenced.CompareAndSwap(nil, c) {
+				r.SilenceNextConnection()
+			}
+			if c.Connection() == silenced.Load().Connection() {
+				c.Hang()
+			}
+			c.Pass()
+		})
+		r.elapse(ttl + ttl/10)
+		r.require(hold.held() && r.mutex("m").Hold != nil, "the hold was lost")
+	},
+
 	// The same, but a second endpoint fails, so the renewal must return to the first.
 	"Shared/SilentConnectionBesideADeadNode": func(r *rig) {
 		r.restart("CONCLAVE_ENDPOINTS=" + r.URLs[0] + "," + r.URLs[1])

@@ -39,6 +39,9 @@ var cases = func() map[string]func(*rig) {
 // crowdedCases start hundreds of waits, which fills a core.
 var crowdedCases = []string{"Shared/Fallback", "Shared/FallbackLeavesDescriptors", "Shared/FewConnections"}
 
+// twoSilentConnections runs only in TestOpen, because its last retry has no time for a handshake and a login on a busy machine.
+const twoSilentConnections = "Shared/TwoSilentConnections"
+
 // TestProduction runs each rule in each client.
 func TestProduction(t *testing.T) {
 	t.Parallel()
@@ -46,7 +49,7 @@ func TestProduction(t *testing.T) {
 	runCases(t, c, append(clients, wrapper), func(of *client) []string {
 		return append(pairwiseCells(of), slices.DeleteFunc(slices.Sorted(maps.Keys(cases)), func(name string) bool {
 			_, isCell := cells[name]
-			return isCell
+			return isCell || name == twoSilentConnections
 		})...)
 	})
 }
@@ -57,7 +60,7 @@ func TestOpen(t *testing.T) {
 	runCases(t, openCluster(t), append(clients, wrapper), func(*client) []string {
 		return []string{
 			"AckClaimsTheNextJob", "BreakIsPushed", "CutOff", "Discovery", "LostResponse", "NextNode", "Presence/Killed/lock",
-			"Presence/OneCut", "Shared/CutConnection", "Shared/Fallback", "Shared/SilentConnection", "WatchResumes",
+			"Presence/OneCut", "Shared/CutConnection", "Shared/Fallback", "Shared/SilentConnection", twoSilentConnections, "WatchResumes",
 		}
 	})
 }

@@ -32,7 +32,10 @@ type Proxy struct {
 
 	rejects   atomic.Bool // set by RejectPipelines
 	onlyHTTP1 atomic.Bool
-	pipelines sync.Map // the keys are the open ones
+	// silenceNext is set by SilenceNextConnection, and silenced is that connection.
+	silenceNext atomic.Bool
+	silenced    atomic.Pointer[net.Conn]
+	pipelines   sync.Map // the keys are the open ones
 	// Pings counts the empty messages on pipelines.
 	Pings atomic.Int64
 
@@ -56,6 +59,9 @@ func Start(nodes []string, server, client *tls.Config) *Proxy {
 		s := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { p.serve(node, target, w, r) }))
 		s.Config.ErrorLog = log.New(io.Discard, "", 0) // clients end in the middle of handshakes
 		s.Config.ConnContext = func(ctx context.Context, c net.Conn) context.Context {
+			if p.silenceNext.Swap(false) {
+				p.silenced.Store(&c)
+			}
 			return context.WithValue(ctx, connectionKey{}, c)
 		}
 		if server == nil {
@@ -105,7 +111,17 @@ func (p *Proxy) OnlyHTTP1() {
 	p.RejectPipelines()
 }
 
+// SilenceNextConnection makes the next new connection get no response, not even to an upgrade.
+func (p *Proxy) SilenceNextConnection() { p.silenceNext.Store(true) }
+
 func (p *Proxy) serve(node int, target string, w http.ResponseWriter, r *http.Request) {
+	if silenced := p.silenced.Load(); silenced != nil && r.Context().Value(connectionKey{}) == *silenced {
+		select {
+		case <-r.Context().Done():
+		case <-p.ctx.Done():
+		}
+		panic(http.ErrAbortHandler)
+	}
 	if r.ProtoMajor == 2 && p.onlyHTTP1.Load() { // without TLS, nothing was negotiated
 		_ = r.Context().Value(connectionKey{}).(net.Conn).Close() // the client may have closed it
 		return
