@@ -61,7 +61,7 @@ func (p *Peer) service() peerv1connect.PeerServiceClient { return p.clients.Load
 // Proposal is an encoded command that is forwarded.
 type Proposal struct {
 	Command []byte
-	// Repeatable is set if the command has a request ID, and so is idempotent.
+	// Repeatable is set if the command is idempotent: it has a request ID, or is a poll or a plain renewal.
 	Repeatable bool
 	// Pause is how long after the previous message it may wait for other commands.
 	Pause time.Duration

@@ -20,7 +20,7 @@ const (
 // Propose applies a command and returns its result; a rejection by the state machine is a result.
 // The command is forwarded to the shard's leader if another node leads. It is retried
 // until ctx is done if that is safe: if it was certainly not applied, or if it has a
-// request ID, so that applying it again returns the first result (promise D5).
+// request ID, so that applying it again returns the first result (promise D5). Polls and plain renewals need none.
 func (r *Router) Propose(ctx context.Context, shard uint64, cmd *logv1.Command) (*logv1.Result, error) {
 	var only api.Outcome
 	r.ProposeAll(ctx, shard, []*logv1.Command{cmd}, func(decided []api.Outcome) { only = decided[0] })
