@@ -131,6 +131,7 @@ func (j *Journal) append(m *storagev1.JournalManifest, class *storagev1.JournalC
 	}
 	_, err = file.WriteAt(records.data, segment.Bytes)
 	segment.Bytes += int64(len(records.data))
+	segment.Checksum = crc32.Update(segment.Checksum, castagnoli, records.data)
 	segment.Period = widen(widen(segment.Period, records.period.FromMs), records.period.ToMs)
 	return errors.Join(err, file.Sync(), file.Close())
 }
@@ -164,5 +165,5 @@ func (j *Journal) read(segment *storagev1.JournalSegment, buffer *[]byte) batch 
 	}
 	clear(data[n:])
 	*buffer = data
-	return batch{data, segment.Period}
+	return batch{data, segment.Period, crc32.Checksum(data, castagnoli) == segment.Checksum}
 }

@@ -178,11 +178,18 @@ func (s *search) visit(e encoded) {
 }
 
 func (s *search) wantsResource(thing logv1.Thing, name []byte) bool {
-	if len(s.names) > 0 && !s.names[string(name)] || len(s.Things) > 0 && !slices.Contains(s.Things, thing) || !s.text.In(name) {
+	if !s.wantsName(name) || len(s.Things) > 0 && !slices.Contains(s.Things, thing) || !s.text.In(name) {
 		return false
 	}
 	visible, known := s.Visible[int32(thing)]
 	return len(s.Visible) == 0 || known && core.IsVisible(visible, string(name))
+}
+
+func (s *search) wantsName(name []byte) bool {
+	if len(s.Names) == 1 { // a lookup in the map would take a third of the query's time
+		return s.Names[0] == string(name)
+	}
+	return len(s.Names) == 0 || s.names[string(name)]
 }
 
 // needsSummary reports whether some wanted records of a summary are not stored.

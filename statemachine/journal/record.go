@@ -109,6 +109,8 @@ type batch struct {
 	data []byte
 	// period is nil without records. It is replaced, never changed.
 	period *logv1.Period
+	// intact is set if one checksum has confirmed all of data, which is much faster than checking each record.
+	intact bool
 }
 
 func (b *batch) add(r *record) {
@@ -145,6 +147,14 @@ func (e encoded) decode() (*logv1.HistoryRecord, error) {
 
 // scan visits the records of a batch, and returns the periods of those that are damaged.
 func (b batch) scan(visit func(encoded)) (damaged periods) {
+	if b.intact {
+		for data := b.data; len(data) > 0; {
+			size := binary.BigEndian.Uint16(data[sizeAt:])
+			visit(data[:size])
+			data = data[size:]
+		}
+		return nil
+	}
 	last, skipping := b.period.GetFromMs(), false
 	for data := b.data; len(data) > 0; {
 		e := first(data)

@@ -172,10 +172,12 @@ func (x *JournalClass) GetEvictedMs() int64 {
 }
 
 type JournalSegment struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Number        uint64                 `protobuf:"varint,1,opt,name=number,proto3" json:"number,omitempty"`
-	Bytes         int64                  `protobuf:"varint,2,opt,name=bytes,proto3" json:"bytes,omitempty"`
-	Period        *v1.Period             `protobuf:"bytes,3,opt,name=period,proto3" json:"period,omitempty"`
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Number uint64                 `protobuf:"varint,1,opt,name=number,proto3" json:"number,omitempty"`
+	Bytes  int64                  `protobuf:"varint,2,opt,name=bytes,proto3" json:"bytes,omitempty"`
+	Period *v1.Period             `protobuf:"bytes,3,opt,name=period,proto3" json:"period,omitempty"`
+	// The CRC-32C of the bytes that count.
+	Checksum      uint32 `protobuf:"fixed32,4,opt,name=checksum,proto3" json:"checksum,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -229,6 +231,13 @@ func (x *JournalSegment) GetPeriod() *v1.Period {
 		return x.Period
 	}
 	return nil
+}
+
+func (x *JournalSegment) GetChecksum() uint32 {
+	if x != nil {
+		return x.Checksum
+	}
+	return 0
 }
 
 // JournalShard says which log entries of a shard the journal has seen.
@@ -320,11 +329,12 @@ const file_conclave_storage_v1_journal_proto_rawDesc = "" +
 	"\fJournalClass\x12?\n" +
 	"\bsegments\x18\x01 \x03(\v2#.conclave.storage.v1.JournalSegmentR\bsegments\x12\x1d\n" +
 	"\n" +
-	"evicted_ms\x18\x02 \x01(\x03R\tevictedMs\"o\n" +
+	"evicted_ms\x18\x02 \x01(\x03R\tevictedMs\"\x8b\x01\n" +
 	"\x0eJournalSegment\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\x04R\x06number\x12\x14\n" +
 	"\x05bytes\x18\x02 \x01(\x03R\x05bytes\x12/\n" +
-	"\x06period\x18\x03 \x01(\v2\x17.conclave.log.v1.PeriodR\x06period\"\x85\x01\n" +
+	"\x06period\x18\x03 \x01(\v2\x17.conclave.log.v1.PeriodR\x06period\x12\x1a\n" +
+	"\bchecksum\x18\x04 \x01(\aR\bchecksum\"\x85\x01\n" +
 	"\fJournalShard\x12\x19\n" +
 	"\bshard_id\x18\x01 \x01(\x04R\ashardId\x12\x14\n" +
 	"\x05index\x18\x02 \x01(\x04R\x05index\x12\x17\n" +

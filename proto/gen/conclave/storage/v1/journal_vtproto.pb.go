@@ -5,6 +5,7 @@
 package storagev1
 
 import (
+	binary "encoding/binary"
 	v1 "github.com/conclavehq/conclave/proto/gen/conclave/log/v1"
 	decode "github.com/conclavehq/conclave/proto/internal/decode"
 	protohelpers "github.com/planetscale/vtprotobuf/protohelpers"
@@ -102,6 +103,7 @@ func (m *JournalSegment) CloneVT() *JournalSegment {
 	r := new(JournalSegment)
 	r.Number = m.Number
 	r.Bytes = m.Bytes
+	r.Checksum = m.Checksum
 	if rhs := m.Period; rhs != nil {
 		if vtpb, ok := interface{}(rhs).(interface{ CloneVT() *v1.Period }); ok {
 			r.Period = vtpb.CloneVT()
@@ -348,6 +350,12 @@ func (m *JournalSegment) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.Checksum != 0 {
+		i -= 4
+		binary.LittleEndian.PutUint32(dAtA[i:], uint32(m.Checksum))
+		i--
+		dAtA[i] = 0x25
+	}
 	if m.Period != nil {
 		if vtmsg, ok := interface{}(m.Period).(interface {
 			MarshalToSizedBufferVT([]byte) (int, error)
@@ -548,6 +556,9 @@ func (m *JournalSegment) SizeVT() (n int) {
 			l = proto.Size(m.Period)
 		}
 		n += 1 + l + protohelpers.SizeOfVarint(uint64(l))
+	}
+	if m.Checksum != 0 {
+		n += 5
 	}
 	n += len(m.unknownFields)
 	return n
@@ -857,6 +868,16 @@ func (m *JournalSegment) UnmarshalVT(dAtA []byte) error {
 				}
 			}
 			iNdEx = postIndex
+		case 4:
+			if wireType != 5 {
+				return decode.BadTag(wire)
+			}
+			m.Checksum = 0
+			if (iNdEx + 4) > l {
+				return io.ErrUnexpectedEOF
+			}
+			m.Checksum = uint32(binary.LittleEndian.Uint32(dAtA[iNdEx:]))
+			iNdEx += 4
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
