@@ -697,7 +697,7 @@ type PipelineResponse struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Replies []*Reply               `protobuf:"bytes,1,rep,name=replies,proto3" json:"replies,omitempty"`
 	// The client URLs of the node that leads the shard of a change among the calls, if
-	// that is another node and the stream has frequent changes: calling it directly saves a hop. Any
+	// that is another node, and the stream has frequent changes or this node is slow. Any
 	// call gets the same hint from a node that has no replica of its shard.
 	LeaderUrls []string `protobuf:"bytes,2,rep,name=leader_urls,json=leaderUrls,proto3" json:"leader_urls,omitempty"`
 	// Why the stream ends with this message. Set only on connections without HTTP/2,
