@@ -1,5 +1,6 @@
 // Command gotest is `go test` for the Makefile. It runs a failed test again, alone, if that test has found the
-// machine late (testtier.Timed). It repeats no other failure, and no test twice.
+// machine late (testtier.Timed). It repeats no other failure, and no test twice. A run
+// without any test fails.
 //
 // Its flags are those of `go test`, each as one argument, such as -run=PATTERN.
 package main
@@ -18,7 +19,7 @@ import (
 	"github.com/rogpeppe/go-internal/lockedfile"
 )
 
-// reportVariable names a file to which the repetitions and the slowest tests are appended.
+// reportVariable names a file to which the repetitions, the skips and the slowest tests are appended.
 const reportVariable = "CONCLAVE_TEST_REPORT"
 
 func main() {
@@ -47,6 +48,12 @@ type runner struct {
 func (r runner) run(args []string) error {
 	first, err := r.goTest(os.O_RDONLY, args)
 	first.printSlowest(r.report)
+	for _, message := range first.skips {
+		_, _ = fmt.Fprintln(r.report, "skipped in", message)
+	}
+	if err == nil && !first.ran {
+		return errors.New("no test has run")
+	}
 	if err == nil || !first.onlyLate() {
 		return err
 	}

@@ -10,9 +10,10 @@ import (
 	"github.com/conclavehq/conclave/internal/dev/testtier"
 )
 
+const subject = "github.com/conclavehq/conclave/internal/dev/gotest/testdata/subject"
+
 func TestOnlyLateTestsAreRepeated(t *testing.T) {
 	testtier.Slow(t)
-	const subject = "github.com/conclavehq/conclave/internal/dev/gotest/testdata/subject"
 	for _, c := range []struct {
 		tests, report string
 		passes        bool
@@ -34,5 +35,18 @@ func TestOnlyLateTestsAreRepeated(t *testing.T) {
 				t.Errorf("the result is %v, with the report %q and the output\n%s", err, report.String(), out.String())
 			}
 		})
+	}
+}
+
+func TestSkipsAndEmptyRunsAreReported(t *testing.T) {
+	testtier.Slow(t)
+	var out, report strings.Builder
+	r := runner{&out, &report, filepath.Join(t.TempDir(), "lock")}
+	err := r.run([]string{"-vet=off", "-short", "-run=TestSkip", subject})
+	if got := report.String(); err != nil || strings.Count(got, "\n") != 1 || !strings.HasPrefix(got, "skipped in "+subject) || !strings.HasSuffix(got, ": needs a tool\n") {
+		t.Errorf("the result is %v, with the report %q", err, got)
+	}
+	if err := r.run([]string{"-vet=off", "-run=TestRenamed", subject}); err == nil {
+		t.Error("a run without any test has passed")
 	}
 }

@@ -80,3 +80,7 @@ func TestLatePanic(t *testing.T) {
 		panic("a bug")
 	}
 }
+
+func TestSkipWithoutATool(t *testing.T) { t.Skip("needs a tool") }
+
+func TestSkipForTheTier(t *testing.T) { testtier.Slow(t) }
