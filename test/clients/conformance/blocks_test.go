@@ -80,14 +80,31 @@ func pairwiseCells(of *client) (chosen []string) {
 	return chosen
 }
 
-// Promises T5 and R10: TestProduction has the pairwise cells, and this test has all others.
+// Promises T5 and R10: TestProduction has each client's pairwise cells. This test adds those that its mutants must
+// fail, and runs each remaining cell in one client.
 func TestRestOfTheMatrix(t *testing.T) {
 	testtier.Full(t)
+	all, rest, left := append(clients, wrapper), make(map[*client][]string), maps.Clone(cells)
+	for _, client := range all {
+		pairwise := pairwiseCells(client)
+		for _, m := range client.mutants(t) {
+			if _, isCell := cells[m.Case]; isCell && !slices.Contains(pairwise, m.Case) && !slices.Contains(rest[client], m.Case) {
+				rest[client] = append(rest[client], m.Case)
+			}
+		}
+		for _, name := range slices.Concat(pairwise, rest[client]) {
+			delete(left, name)
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(left)) {
+		able := slices.DeleteFunc(slices.Clone(all), func(c *client) bool { return c.whyNot(name) != "" })
+		if len(able) > 0 {
+			idlest := slices.MinFunc(able, func(a, b *client) int { return len(rest[a]) - len(rest[b]) })
+			rest[idlest] = append(rest[idlest], name)
+		}
+	}
 	c, _ := productionCluster(t)
-	runCases(t, c, append(clients, wrapper), func(of *client) []string {
-		pairwise := pairwiseCells(of)
-		return slices.DeleteFunc(slices.Sorted(maps.Keys(cells)), func(name string) bool { return slices.Contains(pairwise, name) })
-	})
+	runCases(t, c, all, func(of *client) []string { return rest[of] })
 }
 
 // TestVariants runs the pairwise cells with further settings and runtimes. The Python clients use the interpreter in

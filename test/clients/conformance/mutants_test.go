@@ -31,13 +31,16 @@ type mutant struct {
 	Open bool
 }
 
+func (c *client) mutants(t *testing.T) (all []mutant) {
+	testkit.Must(t, json.Unmarshal(testkit.Value(os.ReadFile(filepath.Join("mutants", c.name+".json")))(t), &all))
+	return all
+}
+
 // eachMutant runs a subtest for each mutant of each client.
 func eachMutant(t *testing.T, test func(*testing.T, *client, mutant)) {
 	for _, client := range append(clients, interruptingJava, wrapper) {
 		t.Run(client.name, func(t *testing.T) {
-			var mutants []mutant
-			testkit.Must(t, json.Unmarshal(testkit.Value(os.ReadFile(filepath.Join("mutants", client.name+".json")))(t), &mutants))
-			for _, m := range mutants {
+			for _, m := range client.mutants(t) {
 				t.Run(m.Rule, func(t *testing.T) { test(t, client, m) })
 			}
 		})
