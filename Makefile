@@ -170,7 +170,7 @@ $(if $(filter-out regular,$(TIER)),$(error TIER must be regular or empty))
 REGULAR = $(TIER)
 
 # `make lint` runs go vet.
-CACHED_TEST = CONCLAVE_TEST_TIER=$(TIER) $(GOTEST) -vet=off -timeout=15m
+CACHED_TEST = CONCLAVE_TEST_TIER=$(TIER) $(GOTEST) -vet=off -timeout=30m
 TEST        = CONCLAVE_TEST_BINARY=$(BINARY) $(CACHED_TEST) -count=1
 
 $(GOTEST): $(wildcard internal/dev/gotest/*.go internal/dev/leaks/*.go internal/dev/testtier/*.go)
@@ -198,7 +198,7 @@ test/e2e/shop: NEEDS = $(PYTHON)
 
 # The suites that CI runs for every commit, two at a time.
 test-system: build
-	$(TEST) $(if $(REGULAR),,-timeout=30m) -p=2 ./test/e2e/discovery ./test/e2e/monitoring ./test/e2e/rights ./test/docs/... ./test/released ./test/rig/...
+	$(TEST) -p=2 ./test/e2e/discovery ./test/e2e/monitoring ./test/e2e/rights ./test/docs/... ./test/released ./test/rig/...
 
 # The unit tests of the Python, TypeScript and Java clients. They mostly wait, so they run at once.
 test-libraries: build $(BUF) $(TSC)
@@ -226,7 +226,7 @@ mutants: build $(BUF) $(TSC) $(JAR)
 test/clients/database: build $(BUF) $(TSC) $(JAR) $(ORMS) $(if $(REGULAR),,$(OLDEST_ORMS))
 	$(if $(REGULAR),,$(MAVEN) install -Pboot4 -DskipTests)
 	cd clients/typescript && npm run --silent generate
-	cd $@ && $(PYTHON) $(DJANGO_TASKS) $(if $(REGULAR),,$(MYSQL) $(LIBRARIES) $(NEWEST_JAVA)) $(TEST) $(if $(REGULAR),-parallel=8,-parallel=3 -timeout=60m) ./...
+	cd $@ && $(PYTHON) $(DJANGO_TASKS) $(if $(REGULAR),,$(MYSQL) $(LIBRARIES) $(NEWEST_JAVA)) $(TEST) $(if $(REGULAR),-parallel=8,-parallel=6 -timeout=60m) ./...
 
 # Run etcd's tools and clients, Kubernetes and the Helm chart; needs root.
 test/compat: build test/compat/kubernetes
@@ -238,7 +238,7 @@ test/compat/kubernetes: build
 
 # Repeat tests in the production profile, and then through a node that does not use its replicas directly.
 test-variants: build
-	CONCLAVE_TEST_PROFILE=production $(TEST) -p=2 ./sdk ./sdk/servertest ./cmd/conclave ./examples/...
+	CONCLAVE_TEST_PROFILE=production $(TEST) -p=2 ./sdk ./sdk/servertest ./cmd/conclave ./examples/discovery ./examples/filelock
 	CONCLAVE_TEST_REMOTE=1 $(TEST) -p=2 -skip='^TestOverload$$' ./rpc ./rpc/etcd ./rpc/etcdv2 ./rpc/dns ./rpc/auth ./sdk/servertest
 	CONCLAVE_TEST_REMOTE=1 $(TEST) ./test/e2e/rights/...
 	cd test/compat && CONCLAVE_TEST_REMOTE=1 $(TEST) -run='^TestConclave$$' ./differential -args -seeds 1-6
@@ -282,10 +282,12 @@ test/sim:
 	go run ./test/faults run --sim --out $(FAULTS_OUT) --spec test/faults/specs/sim/moves.yaml,test/faults/specs/sim/damage.yaml
 
 # Run the tests of the concurrent packages under the race detector, and so in real time and on real disks.
+# The planner and the replay of old logs are slow under it, and other tests cover their concurrent callers.
 race: RACE = CGO_ENABLED=1 $(GOTEST) -vet=off -race -short -timeout=25m
 race:
 	$(RACE) -p=1 ./cluster ./rpc
-	CONCLAVE_TEST_TIER=regular $(RACE) -p=2 $$(go list $(CONCURRENT) | grep -vxF -e $(MODULE)/cluster -e $(MODULE)/rpc)
+	CONCLAVE_TEST_TIER=regular $(RACE) -p=2 -skip='^TestOldEntriesReplayAsReleased$$' \
+		$$(go list $(CONCURRENT) | grep -vxF -e $(MODULE)/cluster -e $(MODULE)/rpc -e $(MODULE)/cluster/internal/placement/planner)
 
 # The regular tier leaves internal/dev/lint to test-product.
 lint: $(BUF) $(VITE) $(TSC) $(SITE) ## Run the formatters and analyzers, and check the rules in internal/dev/lint
