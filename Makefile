@@ -342,7 +342,7 @@ bench: $(BUF) $(TSC) $(CONTENDERS) $(JAVA_CONTENDER) ## Measure against etcd and
 
 # Refresh the profile of release builds, from the main uses; takes a few minutes. A profile names
 # its binary, so that is copied out of the checkout.
-PROFILED := put-64,get-256,lock-256,mutex-32,etcd-client-put-256,watch-delay,heartbeats,kubernetes,jetstream-0ms-enqueue,jetstream-0ms-backlog-256
+PROFILED := put-64,get-256,lock-256,mutex-32,etcd-client-put-256,watch-delay,heartbeats,holding,kubernetes,jetstream-0ms-enqueue,jetstream-0ms-backlog-256
 profile: build
 	dir=$$(mktemp -d) && trap 'rm -r "$$dir"' EXIT && cp $(BINARY) "$$dir" && \
 		go -C benchmarks run . -conclave "$$dir/conclave" -systems conclave -pairs 1 -duration 6s -workloads $(PROFILED) -profiles "$$dir" && \
