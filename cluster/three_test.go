@@ -116,6 +116,35 @@ func TestLeaderDies(t *testing.T) {
 	}
 }
 
+// A renewal has no request ID, but a follower forwards it again if the leader dies before its response.
+func TestRenewalsSurviveTheLeader(t *testing.T) {
+	testtier.Slow(t)
+	const lease, clients, each = 7, 8, 20
+	r := newRig(t, 3)
+	leader := r.leader(r.nodes[0], shard)
+	follower := r.others(leader)[0]
+	grant(t, follower, lease, time.Hour)
+	var sent atomic.Int64
+	var renewers sync.WaitGroup
+	for client := range clients {
+		renewers.Go(func() {
+			for range each {
+				if sent.Add(1) == clients*each/3 {
+					leader.kill()
+				}
+				result, err := follower.Propose(within(t), shard, &logv1.Command{NamespaceId: namespace, Body: &logv1.Command_RenewLease{
+					RenewLease: &logv1.RenewLease{LeaseId: lease, Routine: client%2 == 0},
+				}})
+				if err != nil || result.GetRefusal() != nil {
+					t.Errorf("a renewal of client %d returned %v, %v", client, result, err)
+					return
+				}
+			}
+		})
+	}
+	renewers.Wait()
+}
+
 // A leader that stops gracefully hands over first, so that the other nodes hardly
 // notice, and its own callers get ErrStopped.
 func TestStopHandsOver(t *testing.T) {
