@@ -120,6 +120,16 @@ func (r *rig) ends(n int) {
 	}
 }
 
+func TestFilesHaveTheirChecksum(t *testing.T) {
+	r := newRig(t)
+	r.ends(2)
+	r.restart(2)
+	r.ends(1)
+	if records := r.read(r.stored.Classes[holds].Segments[0], new([]byte)); !records.intact {
+		t.Error("a query checks each record of an undamaged file")
+	}
+}
+
 // Promise R15.
 func TestCrashesLeaveNoDuplicates(t *testing.T) {
 	r := newRig(t)
