@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/conclavehq/conclave/internal/dev/testkit"
+	"github.com/conclavehq/conclave/internal/dev/testtier"
 	"github.com/conclavehq/conclave/test/compat/rig"
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
@@ -54,6 +55,7 @@ func testLease(t *testing.T, s site) {
 }
 
 func testLeaseKeepAlive(t *testing.T, s site) {
+	testtier.Timed(t)
 	c, ctx := s.client(t), testkit.Within(t, rig.Patience)
 	granted, err := c.Grant(ctx, 2)
 	if err != nil {

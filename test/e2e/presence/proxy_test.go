@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/conclavehq/conclave/internal/dev/testkit"
+	"github.com/conclavehq/conclave/internal/dev/testtier"
 	conclave "github.com/conclavehq/conclave/sdk"
 	"github.com/conclavehq/conclave/test/rig/launch"
 	"github.com/conclavehq/conclave/test/rig/profile"
@@ -62,6 +63,7 @@ func (r *rig) startProxy(name, address string) *launch.Process {
 
 // A proxy passes on the close before the next heartbeat would reveal it. Guarantee L11.
 func TestCrashBehindAProxy(t *testing.T) {
+	testtier.Timed(t)
 	for name := range httpProxies {
 		t.Run(name, func(t *testing.T) {
 			p, address := newRig(t, profile.Config{}).present(shortGrace), launch.Addresses(1)[0]

@@ -3,11 +3,14 @@ package process
 import (
 	"strings"
 	"testing"
+
+	"github.com/conclavehq/conclave/internal/dev/testtier"
 )
 
 // While a node has too many connections, a command says so, and that nothing
 // happened. Its probes still succeed, so that no supervisor ends it.
 func TestCrowdedNode(t *testing.T) {
+	testtier.Timed(t)
 	n := limited(t)
 	silent := connect(t, strings.TrimPrefix(n.ClientURL, "http://"), fewDescriptors)
 	for want, args := range map[string][]string{

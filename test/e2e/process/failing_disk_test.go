@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/conclavehq/conclave/internal/dev/testkit"
+	"github.com/conclavehq/conclave/internal/dev/testtier"
 )
 
 // endsWithin is how long a process may go on after a write or an fsync of it failed.
@@ -46,6 +47,7 @@ func TestFailingDisk(t *testing.T) {
 }
 
 func failOne(t *testing.T, files, calls string) {
+	testtier.Timed(t)
 	// With few entries to a snapshot the state is written all the time.
 	one := startCluster(t, 1, setting{"snapshot-count", "50"})
 	n := one.nodes[0]

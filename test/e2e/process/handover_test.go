@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/conclavehq/conclave/internal/dev/testkit"
+	"github.com/conclavehq/conclave/internal/dev/testtier"
 	"github.com/conclavehq/conclave/test/rig/launch"
 )
 
@@ -18,6 +19,7 @@ import (
 // Promise T5.
 func TestCommandEndsBeforeTheNextOneStarts(t *testing.T) {
 	t.Parallel()
+	testtier.Timed(t)
 	three := startCluster(t, 3)
 	cut := three.follower(dataShard)
 	pid := filepath.Join(t.TempDir(), "pid")

@@ -20,6 +20,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/conclavehq/conclave/internal/dev/testkit"
+	"github.com/conclavehq/conclave/internal/dev/testtier"
 	conclave "github.com/conclavehq/conclave/sdk"
 )
 
@@ -34,6 +35,7 @@ const roomyBytes = 768 << 20
 //
 // Promises D1, S5.
 func TestNoSpace(t *testing.T) {
+	testtier.Timed(t)
 	n := onSmallDisk(t, smallDisk(t, roomyBytes))
 	client := dial(t, n.ClientURL)
 	ctx := testkit.Within(t, 5*patience)

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/conclavehq/conclave/internal/dev/testkit"
+	"github.com/conclavehq/conclave/internal/dev/testtier"
 	"github.com/conclavehq/conclave/test/rig/launch"
 	"github.com/conclavehq/conclave/test/rig/profile"
 )
@@ -20,6 +21,7 @@ func stopped(pid int) bool {
 
 // Promise T5: a stopped `conclave lock` renews nothing, so its command must not run.
 func TestSuspendedLockStopsItsCommand(t *testing.T) {
+	testtier.Timed(t)
 	c := profile.ForTest(t, profile.Config{})
 	for _, signal := range []syscall.Signal{syscall.SIGTSTP, syscall.SIGTTIN, syscall.SIGTTOU} {
 		t.Run(signal.String(), func(t *testing.T) {

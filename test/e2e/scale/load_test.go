@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/conclavehq/conclave/internal/dev/testtier"
 	"github.com/conclavehq/conclave/internal/pause"
 	conclave "github.com/conclavehq/conclave/sdk"
 	"github.com/conclavehq/conclave/test/rig/profile"
@@ -17,6 +18,7 @@ import (
 func (r *rig) load(namespaces []string) (end func()) {
 	t := r.t
 	t.Helper()
+	testtier.Timed(t)
 	ctx, stop := context.WithCancel(t.Context())
 	var running sync.WaitGroup
 	end = func() { stop(); running.Wait() }
