@@ -186,7 +186,7 @@ SUITES := $(patsubst %/,%,$(wildcard test/e2e/*/)) test/docs test/released
 .PHONY: $(SUITES) test/clients/conformance test/clients/database test/compat test/compat/kubernetes test/sim
 
 $(SUITES) test-system test/clients/conformance test/clients/database test/compat test/compat/kubernetes: $(GOTEST)
-test-variants test-harness test-packages test/sim race mutants lint: $(GOTEST)
+test-variants test-harness test-packages test/sim race mutants lint check: $(GOTEST)
 
 $(SUITES): build
 	$(NEEDS) $(TEST) -p=1 ./$@/...
@@ -245,7 +245,7 @@ test-variants: build
 
 # Test the fault harness, the fuzz runner, the soak and the benchmarks; needs root.
 test-harness: build
-	$(TEST) -p=2 ./test/faults/... ./test/fuzz ./test/e2e/soak
+	$(TEST) -p=2 $$(go list ./test/faults/... | grep -vx $(MODULE)/test/faults/planted) ./test/fuzz ./test/e2e/soak
 	cd benchmarks && $(TEST) ./...
 
 # Vet the clients for Windows, install the packages and run the image for this platform; needs root and docker.

@@ -46,20 +46,31 @@ type runner struct {
 }
 
 func (r runner) run(args []string) error {
-	first, err := r.goTest(os.O_RDONLY, args)
+	var first *results
+	err := r.locked(os.O_RDONLY, func() (err error) {
+		first, err = r.goTest(args)
+		return err
+	})
+	if first == nil {
+		return err
+	}
 	first.printSlowest(r.report)
 	for _, message := range first.skips {
-		_, _ = fmt.Fprintln(r.report, "skipped in", message)
+		_, _ = fmt.Fprintln(r.report, "skipped", message)
 	}
-	if err == nil && !first.ran {
+	if err == nil && !first.checked {
 		return errors.New("no test has run")
 	}
 	if err == nil || !first.onlyLate() {
 		return err
 	}
+	return r.locked(os.O_WRONLY, func() error { return r.repeat(args, first.late) })
+}
+
+func (r runner) repeat(args []string, tests []testID) error {
 	var failures []error
-	for _, test := range first.late {
-		again, err := r.goTest(os.O_WRONLY, narrow(args, test))
+	for _, test := range tests {
+		again, err := r.goTest(narrow(args, test))
 		outcome := "passed"
 		if err != nil || !again.passed[test] {
 			outcome, failures = "failed", append(failures, fmt.Errorf("%s has failed twice", test))
@@ -69,14 +80,18 @@ func (r runner) run(args []string) error {
 	return errors.Join(failures...)
 }
 
-// goTest runs `go test` under the lock, which is exclusive in a mode that can write.
-func (r runner) goTest(mode int, args []string) (*results, error) {
-	found := newResults(r.out)
+// locked calls do under the lock, which is exclusive in a mode that can write.
+func (r runner) locked(mode int, do func() error) error {
 	lock, err := lockedfile.OpenFile(r.lock, mode|os.O_CREATE, 0o600)
 	if err != nil {
-		return found, err
+		return err
 	}
 	defer func() { _ = lock.Close() }() // nothing was written
+	return do()
+}
+
+func (r runner) goTest(args []string) (*results, error) {
+	found := newResults(r.out)
 	cmd := exec.Command("go", append([]string{"test", "-json"}, args...)...)
 	cmd.Stderr = os.Stderr
 	events, err := cmd.StdoutPipe()

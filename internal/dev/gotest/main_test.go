@@ -42,11 +42,13 @@ func TestSkipsAndEmptyRunsAreReported(t *testing.T) {
 	testtier.Slow(t)
 	var out, report strings.Builder
 	r := runner{&out, &report, filepath.Join(t.TempDir(), "lock")}
-	err := r.run([]string{"-vet=off", "-short", "-run=TestSkip", subject})
-	if got := report.String(); err != nil || strings.Count(got, "\n") != 1 || !strings.HasPrefix(got, "skipped in "+subject) || !strings.HasSuffix(got, ": needs a tool\n") {
+	err := r.run([]string{"-vet=off", "-short", "-run=TestSkip|TestPass", subject})
+	if got := report.String(); err != nil || strings.Count(got, "\n") != 1 || !strings.HasPrefix(got, "skipped "+subject+" TestSkipWithoutATool: ") || !strings.HasSuffix(got, ": needs a tool\n") {
 		t.Errorf("the result is %v, with the report %q", err, got)
 	}
-	if err := r.run([]string{"-vet=off", "-run=TestRenamed", subject}); err == nil {
-		t.Error("a run without any test has passed")
+	for _, tests := range []string{"TestRenamed", "TestSkipWithoutATool"} {
+		if err := r.run([]string{"-vet=off", "-run=" + tests, subject}); err == nil {
+			t.Errorf("%s has passed without running", tests)
+		}
 	}
 }

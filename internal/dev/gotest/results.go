@@ -15,7 +15,7 @@ import (
 )
 
 // expectedSkip matches the message of a test that another command runs, or that cannot apply to a client.
-var expectedSkip = regexp.MustCompile(`: (slow: |runs in make |does not apply: )`)
+var expectedSkip = regexp.MustCompile(`: (slow: |starts processes|runs in make |does not apply: )`)
 
 // testID names a test, or without Test its package.
 type testID struct{ Package, Test string }
@@ -45,10 +45,10 @@ type results struct {
 	// failed has the tests that have failed. Each of those without a failed subtest is also in late if it or a parent
 	// has found the machine late, and otherwise in unexplained.
 	failed, late, unexplained []testID
-	// skips has the message of each skipped test, apart from those that are expected.
+	// skips has the name and message of each skipped test, apart from those that are expected.
 	skips []string
-	// ran is set if any test has started.
-	ran bool
+	// checked is set if any test has passed.
+	checked bool
 	// broken is set if a package has not run all its tests, has a data race or a goroutine leak, or has failed for another reason.
 	broken bool
 }
@@ -76,7 +76,7 @@ func (r *results) read(events io.Reader) error {
 				r.running[e.testID] = append(r.running[e.testID], e.Output)
 			}
 		case "run":
-			r.running[e.testID], r.ran = nil, true
+			r.running[e.testID] = nil
 		case "pass", "skip", "fail":
 			r.end(e)
 		}
@@ -90,6 +90,7 @@ func (r *results) end(e event) {
 	output := r.running[e.testID]
 	delete(r.running, e.testID)
 	r.passed[e.testID] = e.Action == "pass"
+	r.checked = r.checked || e.Test != "" && e.Action == "pass"
 	if e.Test != "" && !strings.Contains(e.Test, "/") {
 		r.seconds[e.testID] = e.Elapsed
 	}
@@ -97,8 +98,8 @@ func (r *results) end(e event) {
 	case e.Action == "fail":
 		r.fail(e.testID, output)
 	case e.Test != "" && e.Action == "skip" && len(output) > 1:
-		if message := strings.TrimSpace(output[len(output)-2]); !expectedSkip.MatchString(message) { // the last line is "--- SKIP"
-			r.skips = append(r.skips, e.Package+" "+message)
+		if !slices.ContainsFunc(output, expectedSkip.MatchString) {
+			r.skips = append(r.skips, e.testID.String()+": "+strings.TrimSpace(output[len(output)-2])) // the last line is "--- SKIP"
 		}
 	case e.Test == "" && e.Action == "pass":
 		r.print(output[max(0, len(output)-1):]...)

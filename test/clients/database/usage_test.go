@@ -91,7 +91,7 @@ func missingTable(s *scene) {
 
 func wrongDialect(s *scene) {
 	if s.w.language == "java" {
-		s.Skip("the fence asks the driver for the dialect")
+		s.Skip("does not apply: the fence asks the driver for the dialect")
 	}
 	for _, dialect := range []string{pick(s.db.server, "mysql", "postgres"), "sqlite"} {
 		s.reopen(func(r *request) { r.Dialect = dialect })
@@ -126,7 +126,7 @@ func knownLoss(s *scene) {
 // The fence neither commits nor rolls back a transaction that it did not begin.
 func openTransaction(s *scene) {
 	if s.w.pooled() {
-		s.Skip("the fence takes an idle connection from the pool")
+		s.Skip("does not apply: the fence takes an idle connection from the pool")
 	}
 	s.lock()
 	for n := range int64(2) { // before and after Advance
@@ -142,10 +142,10 @@ func openTransaction(s *scene) {
 // If two blocks shared a transaction, the commit of one would leave the other unfenced.
 func sharedConnection(s *scene) {
 	if s.w.pooled() {
-		s.Skip("each transaction has its own connection")
+		s.Skip("does not apply: each transaction has its own connection")
 	}
 	if s.w.language == "java" {
-		s.Skip("FenceTest covers the threads of a JDBC connection")
+		s.Skip("does not apply: FenceTest covers the threads of a JDBC connection")
 	}
 	s.lock()
 	for range 2 { // before and after Advance
@@ -171,7 +171,7 @@ func commitInside(s *scene) {
 // Work that outlives its block, such as a branch of a rejected Promise.all, must not write unfenced.
 func statementAfter(s *scene) {
 	if s.w.style == "aio-asyncpg" {
-		s.Skip("the block's own task keeps the connection")
+		s.Skip("does not apply: the block's own task keeps the connection")
 	}
 	s.lock()
 	for _, end := range []request{commit, rollback} {
@@ -185,7 +185,7 @@ func statementAfter(s *scene) {
 // The pool would run the statement on another connection, without a fence.
 func poolInside(s *scene) {
 	if s.w.language != "typescript" || !s.w.pooled() {
-		s.Skip("only TypeScript's fence knows the callback that uses a pool")
+		s.Skip("does not apply: only TypeScript's fence knows the callback that uses a pool")
 	}
 	s.lock()
 	s.do(begin)
@@ -199,7 +199,7 @@ func poolInside(s *scene) {
 
 func preparedStatementAfter(s *scene) {
 	if s.w.language != "typescript" || s.db.server == postgres {
-		s.Skip("only mysql2 and mariadb return statements that the fence must end")
+		s.Skip("does not apply: only mysql2 and mariadb return statements that the fence must end")
 	}
 	s.lock()
 	execute := request{Op: "execute"}
@@ -227,7 +227,7 @@ func ignoredError(s *scene) {
 // The loss of a hold cancels its block in the same way.
 func canceledTask(s *scene) {
 	if !strings.HasPrefix(s.w.style, "aio-") {
-		s.Skip("only asyncio cancels a running statement")
+		s.Skip("does not apply: only asyncio cancels a running statement")
 	}
 	token, began := s.lock(), time.Now()
 	s.try(request{Op: "cancel", Text: pick(s.db.server, "SELECT pg_sleep(1)", "SELECT SLEEP(1)")}).fails(s, "", "TimeoutError")
@@ -253,7 +253,7 @@ func idleBlock(s *scene) {
 // A plain with statement on an asyncio connection would never await the fence's statements.
 func wrongWith(s *scene) {
 	if s.w.language != "python" {
-		s.Skip("only Python has two kinds of block")
+		s.Skip("does not apply: only Python has two kinds of block")
 	}
 	s.lock()
 	s.try(request{Op: "begin", Kind: "wrong with"}).fails(s, "", "with` for a")
@@ -269,7 +269,7 @@ func wrongConnection(s *scene) {
 		"mysql2":       {"mysql2 callbacks", "mysql2/promise"},
 	}[driver]
 	if !ok {
-		s.Skip("the driver has no unsuitable pool")
+		s.Skip("does not apply: the driver has no unsuitable pool")
 	}
 	s.reopen(func(r *request) { r.Style = wrong.style })
 	s.lock()

@@ -84,3 +84,5 @@ func TestLatePanic(t *testing.T) {
 func TestSkipWithoutATool(t *testing.T) { t.Skip("needs a tool") }
 
 func TestSkipForTheTier(t *testing.T) { testtier.Slow(t) }
+
+func TestPass(*testing.T) {}
