@@ -1,6 +1,7 @@
 package conformance
 
 import (
+	"bytes"
 	"fmt"
 	"io/fs"
 	"maps"
@@ -120,13 +121,16 @@ var (
 	hidden = regexp.MustCompile(`(?m)^ +(#private|private |protected ).*$`)
 	// provided matches the types of values that a program gets from the package and may pass back: holds,
 	// sessions and jobs in options, and reasons, which are an open set.
-	provided    = regexp.MustCompile(`(\?: (?:readonly )?)(Hold|Session|Job)\b|(: )(Reason)\b`)
-	exportList  = regexp.MustCompile(`export (type )?\{([^}]*)\} from "\./(.*)\.js"`)
-	declaration = `(?m)^export (?:declare )?(?:abstract )?(class|interface|type|function|const) %s\b(<)?`
+	provided = regexp.MustCompile(`(\?: (?:readonly )?)(Hold|Session|Job)\b|(: )(Reason)\b`)
+	// heldArguments matches the fence's type of such values, and each name in it.
+	heldArguments, heldName = regexp.MustCompile(`(?m)^type Holds = .*$`), regexp.MustCompile(`\b(Hold|Term)\b`)
+	alias                   = regexp.MustCompile(`(?m)^export type (\w+) = .*$`)
+	exportList              = regexp.MustCompile(`export (type )?\{([^}]*)\} from "\./(.*)\.js"`)
+	declaration             = `(?m)^export (?:declare )?(?:abstract )?(class|interface|type|function|const) %s\b(<)?`
 )
 
 // copyDeclarations copies the declarations of an installed package, without the hidden members. The
-// provided types become those of the sibling directory "current".
+// provided and the excepted types become those of the sibling directory "current".
 func copyDeclarations(t *testing.T, from installation, to string) {
 	dist := os.DirFS(filepath.Join(from.dir, "node_modules/@conclavehq/client/dist"))
 	testkit.Must(t, fs.WalkDir(dist, ".", func(name string, _ fs.DirEntry, err error) error {
@@ -141,6 +145,13 @@ func copyDeclarations(t *testing.T, from installation, to string) {
 		}
 		current := strings.Repeat("../", strings.Count(name, "/")+1) + "current/index.js"
 		text = provided.ReplaceAll(text, []byte(`${1}${3}import("`+current+`").${2}${4}`))
+		text = heldArguments.ReplaceAllFunc(text, func(line []byte) []byte { return heldName.ReplaceAll(line, []byte(`import("`+current+`").$1`)) })
+		for _, found := range alias.FindAllSubmatch(text, -1) {
+			if filepath.Base(to) != "current" && manual.IsException(string(found[1])) {
+				module := strings.TrimSuffix(current, "index.js") + strings.TrimSuffix(name, ".d.ts") + ".js"
+				text = bytes.Replace(text, found[0], fmt.Appendf(nil, "export type %s = import(%q).%[1]s;", found[1], module), 1)
+			}
+		}
 		return os.WriteFile(filepath.Join(to, name), hidden.ReplaceAll(text, nil), 0o600)
 	}))
 }

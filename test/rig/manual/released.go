@@ -13,8 +13,10 @@ import (
 //	examples/filelock                         an example program in Go
 //	clients/python/examples/worker            one in Python or TypeScript
 //	sdk.Client.Put                            a Go name
+//	InstantType                               a type alias in TypeScript
 //	conclave lock has no flag --slots         a command or flag
 var exceptions = map[string]string{
+	"InstantType":      "Add the operation `conclave.service.lost` to an observer that lists them all.",
 	"sdk.Client.Mutex": "`Client.Mutex` now takes options, so update an interface that lists it.",
 }
 
