@@ -29,7 +29,7 @@ import (
 const roomyBytes = 768 << 20
 
 // A disk runs nearly full under writes. No process ends: writes are refused with
-// a reason, on both surfaces, and reads, sessions, releases and deletes go on.
+// a reason, on both surfaces, and reads, sessions, locks and deletes go on.
 // What there is no room to delete at once is refused, and goes in parts. What is
 // deleted and compacted gives its room back, and then writes go on, without a restart.
 //
@@ -55,8 +55,12 @@ func TestNoSpace(t *testing.T) {
 	if err != nil {
 		t.Fatalf("a new session: %v", err)
 	}
-	if refused := time.Now(); !errors.Is(second(worker.Mutex("new").Lock(ctx)), conclave.ErrNoSpace) || time.Since(refused) > time.Second {
-		t.Errorf("a lock is not refused at once, but after %v", time.Since(refused))
+	if _, err := worker.Mutex("new").Lock(ctx); err != nil {
+		t.Errorf("a new lock has no headroom: %v", err)
+	}
+	began := time.Now()
+	if _, err := client.Queue("q").Enqueue(ctx, []byte("job")); !errors.Is(err, conclave.ErrNoSpace) || time.Since(began) > time.Second {
+		t.Errorf("a new job returned %v after %v, want a rejection at once", err, time.Since(began))
 	}
 	// Longer than the session would live unrenewed, with writers that do not stop.
 	for began := time.Now(); time.Since(began) < 5*time.Second; {
