@@ -1,6 +1,6 @@
 // Command gotest is `go test` for the Makefile. It runs a failed test again, alone, if that test has found the
 // machine late (testtier.Timed). It repeats no other failure, and no test twice. A run
-// without any test fails.
+// in which no test passes fails.
 //
 // Its flags are those of `go test`, each as one argument, such as -run=PATTERN.
 package main
