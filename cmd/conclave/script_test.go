@@ -17,6 +17,7 @@ import (
 	"github.com/rogpeppe/go-internal/testscript"
 
 	"github.com/conclavehq/conclave/internal/dev/testkit"
+	"github.com/conclavehq/conclave/internal/dev/testtier"
 	"github.com/conclavehq/conclave/test/rig/profile"
 )
 
@@ -54,6 +55,7 @@ func scriptParams() testscript.Params {
 		RequireExplicitExec: true,
 		RequireUniqueNames:  true,
 		Setup: func(env *testscript.Env) error {
+			testtier.Timed(env.T().(testing.TB)) // the commands have timeouts, and their sessions expire
 			env.Values[nodesKey{}] = nodes{}
 			env.Setenv("USER", "tester")
 			return nil
