@@ -51,7 +51,7 @@ metadata:
   name: conclave
   labels: {app.kubernetes.io/name: conclave}
   annotations:
-    conclave/template: "fa27f29cb776c7d3"
+    conclave/template: "e680575172d07d14"
 spec:
   serviceName: conclave-nodes
   replicas: 3
@@ -267,7 +267,7 @@ data:
 apiVersion: batch/v1
 kind: Job
 metadata:
-  name: conclave-config-d49cc7c6 # a Job cannot change, so a new one replaces it
+  name: conclave-config-06fb90d7 # a Job cannot change, so a new one replaces it
   labels: {app.kubernetes.io/name: conclave-config}
 spec:
   backoffLimit: 10 # it fails until the nodes are ready
@@ -341,7 +341,7 @@ subjects:
 apiVersion: batch/v1
 kind: Job
 metadata:
-  name: conclave-founded-584d9002 # a Job cannot change, so a new one replaces it
+  name: conclave-founded-9102439e # a Job cannot change, so a new one replaces it
   labels: {app.kubernetes.io/name: conclave-founded}
 spec:
   backoffLimit: 10 # it fails while the API server is unreachable
