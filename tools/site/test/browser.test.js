@@ -73,7 +73,7 @@ test("the sidebar has the headings and entries of the index", async (t) => {
   await page.getByRole("heading", { name: "Conclave manual" }).waitFor();
   /** @param {Element[]} elements */
   const entries = (elements) => elements.map((e) => [e.textContent?.replace("\u200b", "").trim(), e.closest("a")?.href]);
-  const index = await page.locator("main :is(h2, h3, li > a:first-child)").evaluateAll(entries);
+  const index = await page.locator("main :is(h2, h3, ul > li > a:first-child)").evaluateAll(entries);
   assert.ok(index.length > 50);
   assert.deepEqual(await page.locator(".VPSidebar .text").evaluateAll(entries), index);
 
@@ -86,7 +86,7 @@ test("the sidebar has the headings and entries of the index", async (t) => {
 
 test("the chosen language applies to all groups and pages", async (t) => {
   const page = await open(t);
-  await visit(page, "/docs/recipes/mutex.html");
+  await visit(page, "/docs/recipes/kv.html");
   const groups = page.locator(".vp-code-group");
   assert.deepEqual(await groups.first().locator("label").allTextContents(), ["Go", "Python", "TypeScript", "Java", "CLI"]);
   assert.deepEqual(await shownLanguages(page), ["go"]);
@@ -103,7 +103,7 @@ test("the chosen language applies to all groups and pages", async (t) => {
   await page.locator(".VPSidebar").getByRole("link", { name: "Elections" }).click();
   await page.getByRole("heading", { level: 1, name: "election" }).waitFor();
   assert.deepEqual(await shownLanguages(page), ["python"]);
-  await visit(page, "/docs/recipes/kv.html");
+  await visit(page, "/docs/recipes/mutex.html");
   assert.deepEqual(await shownLanguages(page), ["python"]);
   await visit(page, "/docs/recipes/transfer.html"); // it has no Python
   assert.deepEqual(await shownLanguages(page), ["go"]);
@@ -183,7 +183,7 @@ for (const [name, options] of Object.entries({
 })) {
   test(`tables and code fit the window: ${name}`, async (t) => {
     const page = await open(t, options);
-    for (const [path, element] of Object.entries({ configuration: "table", errors: "table", "recipes/queue": ".vp-code-group" })) {
+    for (const [path, element] of Object.entries({ configuration: "table", errors: "table", "recipes/mutex": ".vp-code-group" })) {
       await visit(page, `/docs/${path}.html`);
       await page.locator(element).first().evaluate((e) => scrollBy(0, e.getBoundingClientRect().top - 200));
       await checkFit(page, `${name}-${slug(path)}`);
