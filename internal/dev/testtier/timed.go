@@ -1,6 +1,8 @@
 package testtier
 
 import (
+	"os"
+	"runtime"
 	"sync"
 	"testing"
 	"time"
@@ -25,8 +27,8 @@ var probe struct {
 	round chan struct{}
 }
 
-// Timed declares that a test has a bound in real time. If it fails, and the machine was late while it
-// ran, it logs LateMark. Call it after t.Parallel.
+// Timed declares that a test has a bound in real time. If it fails, and the machine was late or overloaded
+// while it ran, it logs LateMark. Call it after t.Parallel.
 func Timed(t testing.TB) {
 	probe.Lock()
 	defer probe.Unlock()
@@ -39,7 +41,7 @@ func Timed(t testing.TB) {
 	}
 	probe.worst[t] = 0
 	t.Cleanup(func() {
-		if t.Failed() && WasLate(t) {
+		if t.Failed() && (WasLate(t) || isOverloaded(os.DirFS("/proc"), runtime.NumCPU())) {
 			t.Log(LateMark)
 		}
 		probe.Lock()
