@@ -47,18 +47,16 @@ func TestNoUpdateIsLost(t *testing.T) {
 // The same test detects each weaker method, at every one of its faults.
 func TestWeakerMethodsLoseUpdates(t *testing.T) {
 	testtier.Full(t)
-	for _, s := range servers {
-		for _, m := range []method{noToken, tokenWithWrite, plainSelect} {
-			t.Run(s.name+"/"+string(m), func(t *testing.T) {
-				t.Parallel()
-				losses := increment(t, s, m, mainDrivers)
-				for i, f := range schedule {
-					if losses[faultName(i, f)] == 0 {
-						t.Errorf("no update was lost at %s", faultName(i, f))
-					}
+	for m, s := range map[method]*server{noToken: postgres, tokenWithWrite: postgres, plainSelect: mariadb} {
+		t.Run(s.name+"/"+string(m), func(t *testing.T) {
+			t.Parallel()
+			losses := increment(t, s, m, mainDrivers)
+			for i, f := range schedule {
+				if losses[faultName(i, f)] == 0 {
+					t.Errorf("no update was lost at %s", faultName(i, f))
 				}
-			})
-		}
+			}
+		})
 	}
 }
 

@@ -19,10 +19,12 @@ import (
 	"github.com/conclavehq/conclave/test/rig/profile"
 )
 
+// shopBoots gives each shop its version of Spring Boot, so that one run covers both.
+var shopBoots = [3]string{"boot4", "boot3", "boot4"}
+
 // shops are three instances of the application Shop in the module spring-tests.
 type shops struct {
 	*workload
-	boot      string
 	addresses []string
 	running   [3]*launch.Process
 	// booked has the numbers that requests have returned.
@@ -35,26 +37,22 @@ type shops struct {
 // Promise R8.
 func TestSpringFaults(t *testing.T) {
 	testtier.Full(t)
-	for boot := range boots {
-		t.Run(boot, func(t *testing.T) {
-			l := &workload{T: t, db: newSchema(t, postgres), cluster: profile.ForTest(t, profile.Config{Binary: conclaveBinary(t)})}
-			l.db.exec(t, "CREATE TABLE wallet (id bigint PRIMARY KEY, balance bigint NOT NULL); INSERT INTO wallet VALUES (1, 0)")
-			l.db.exec(t, "CREATE TABLE booked (job_key text PRIMARY KEY, number bigint NOT NULL)")
-			newPostbox(t, l.db, l.cluster).startRelay()
-			s := &shops{workload: l, boot: boot, addresses: launch.Addresses(3)}
-			for i := range s.running {
-				s.start(i)
-			}
-			s.survive()
-			s.restart()
-			s.reconcile()
-		})
+	l := &workload{T: t, db: newSchema(t, postgres), cluster: profile.ForTest(t, profile.Config{Binary: conclaveBinary(t)})}
+	l.db.exec(t, "CREATE TABLE wallet (id bigint PRIMARY KEY, balance bigint NOT NULL); INSERT INTO wallet VALUES (1, 0)")
+	l.db.exec(t, "CREATE TABLE booked (job_key text PRIMARY KEY, number bigint NOT NULL)")
+	newPostbox(t, l.db, l.cluster).startRelay()
+	s := &shops{workload: l, addresses: launch.Addresses(len(shopBoots))}
+	for i := range s.running {
+		s.start(i)
 	}
+	s.survive()
+	s.restart()
+	s.reconcile()
 }
 
 func (s *shops) start(i int) {
 	_, port, _ := strings.Cut(s.addresses[i], ":")
-	cmd := spring(s, s.boot, springPackage+".Shop", "--spring.application.name=shop", "--server.address=127.0.0.1", "--server.port="+port,
+	cmd := spring(s, shopBoots[i], springPackage+".Shop", "--spring.application.name=shop", "--server.address=127.0.0.1", "--server.port="+port,
 		"--spring.datasource.url="+s.db.jdbcURL(), "--spring.cloud.compatibility-verifier.enabled=false",
 		"--conclave.discovery.host=127.0.0.1", "--conclave.fence.data-source=dataSource", "--conclave.ttl=4s", "--spring.jpa.open-in-view=false")
 	cmd.Env = append(launch.Environment(), environment(s, s.cluster, profile.Work, profile.Register, profile.ReadServices)...)

@@ -122,6 +122,9 @@ func testSpringPage(t *testing.T, page manual.Version) {
 	dependency := manual.Blocks(t, "spring.md", "Switch a project", 3)[0] // which has the current version
 	blocks := manual.BlocksIn(t, page.Root, "spring.md", "Switch a project", 3)
 	for boot, version := range boots {
+		if page.Root != manual.Root(t) && boot != "boot3" {
+			continue // the current page covers the differences between them
+		}
 		t.Run(boot, func(t *testing.T) {
 			b, dir := newBank(t, postgres), t.TempDir()
 			for name, text := range map[string]string{

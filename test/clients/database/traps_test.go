@@ -175,7 +175,7 @@ func tokenAfterRestore(s *scene) {
 // If the fence ran the block again, the worker would respond from there instead of failing.
 func serializationFailure(s *scene) {
 	if s.db.server == mysql84 {
-		s.Skip("MySQL does not detect the conflict")
+		s.Skip("does not apply: MySQL does not detect the conflict")
 	}
 	s.useRepeatableRead()
 	s.lock()
