@@ -1,11 +1,9 @@
 package main
 
 import (
-	"cmp"
 	"encoding/json"
 	"fmt"
 	"io"
-	"maps"
 	"regexp"
 	"slices"
 	"strings"
@@ -131,13 +129,12 @@ func (r *results) fail(id testID, output []string) {
 	r.print(output...)
 }
 
-// printSlowest prints the top-level tests that have taken longest.
+// printSlowest prints the top-level tests that have taken long, in any order.
 func (r *results) printSlowest(out io.Writer) {
-	const count, least = 5, 10
-	tests := slices.SortedFunc(maps.Keys(r.seconds), func(a, b testID) int { return cmp.Compare(r.seconds[b], r.seconds[a]) })
-	for _, test := range tests[:min(count, len(tests))] {
-		if r.seconds[test] >= least {
-			_, _ = fmt.Fprintf(out, "%.0f s\t%s\n", r.seconds[test], test)
+	const least = 10
+	for test, seconds := range r.seconds {
+		if seconds >= least {
+			_, _ = fmt.Fprintf(out, "%.0f s\t%s\n", seconds, test)
 		}
 	}
 }
