@@ -234,7 +234,7 @@ test/compat: build test/compat/kubernetes
 	cd $@/importing && $(TEST) ./...
 
 test/compat/kubernetes: build
-	cd test/compat && $(KUBERNETES) $(DEPLOY_TOOLS) $(TEST) -timeout=40m -parallel=3 ./kubernetes
+	cd test/compat && $(KUBERNETES) $(DEPLOY_TOOLS) $(TEST) -timeout=40m -parallel=2 ./kubernetes
 
 # Repeat tests in the production profile, and then through a node that does not use its replicas directly.
 test-variants: build
@@ -282,11 +282,12 @@ test/sim:
 	go run ./test/faults run --sim --out $(FAULTS_OUT) --spec test/faults/specs/sim/moves.yaml,test/faults/specs/sim/damage.yaml
 
 # Run the tests of the concurrent packages under the race detector, and so in real time and on real disks.
-# The planner and the replay of old logs are slow under it, and other tests cover their concurrent callers.
-race: RACE = CGO_ENABLED=1 $(GOTEST) -vet=off -race -short -timeout=25m
+# It leaves out the Full tests, the planner and the replay of old logs: they are slow under it, and other tests
+# run the same goroutines.
+race: RACE = CGO_ENABLED=1 CONCLAVE_TEST_TIER=regular $(GOTEST) -vet=off -race -short -timeout=25m
 race:
 	$(RACE) -p=1 ./cluster ./rpc
-	CONCLAVE_TEST_TIER=regular $(RACE) -p=2 -skip='^TestOldEntriesReplayAsReleased$$' \
+	$(RACE) -p=2 -skip='^TestOldEntriesReplayAsReleased$$' \
 		$$(go list $(CONCURRENT) | grep -vxF -e $(MODULE)/cluster -e $(MODULE)/rpc -e $(MODULE)/cluster/internal/placement/planner)
 
 # The regular tier leaves internal/dev/lint to test-product.
