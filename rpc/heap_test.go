@@ -1,6 +1,7 @@
 package rpc_test
 
 import (
+	"fmt"
 	"math"
 	"os"
 	"os/exec"
@@ -27,7 +28,8 @@ func withExactCollector(test func(*testing.T)) func(*testing.T) {
 			test(t)
 			return
 		}
-		cmd := exec.CommandContext(t.Context(), os.Args[0], "-test.v", "-test.timeout=5m", "-test.run=^"+strings.ReplaceAll(t.Name(), "/", "$/^")+"$")
+		cmd := exec.CommandContext(t.Context(), os.Args[0], "-test.v", "-test.timeout=5m", fmt.Sprint("-test.short=", testing.Short()),
+			"-test.run=^"+strings.ReplaceAll(t.Name(), "/", "$/^")+"$")
 		cmd.Env = append(os.Environ(), "GODEBUG="+setting)
 		out, err := cmd.CombinedOutput()
 		t.Logf("%s", out)
