@@ -86,7 +86,7 @@ test("the sidebar has the headings and entries of the index", async (t) => {
 
 test("the chosen language applies to all groups and pages", async (t) => {
   const page = await open(t);
-  await visit(page, "/docs/recipes/kv.html");
+  await visit(page, "/docs/recipes/locks.html");
   const groups = page.locator(".vp-code-group");
   assert.deepEqual(await groups.first().locator("label").allTextContents(), ["Go", "Python", "TypeScript", "Java", "CLI"]);
   assert.deepEqual(await shownLanguages(page), ["go"]);
@@ -103,7 +103,7 @@ test("the chosen language applies to all groups and pages", async (t) => {
   await page.locator(".VPSidebar").getByRole("link", { name: "Elections" }).click();
   await page.getByRole("heading", { level: 1, name: "election" }).waitFor();
   assert.deepEqual(await shownLanguages(page), ["python"]);
-  await visit(page, "/docs/recipes/mutex.html");
+  await visit(page, "/docs/recipes/kv.html");
   assert.deepEqual(await shownLanguages(page), ["python"]);
   await visit(page, "/docs/recipes/transfer.html"); // it has no Python
   assert.deepEqual(await shownLanguages(page), ["go"]);
