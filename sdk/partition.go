@@ -209,6 +209,8 @@ func (m *membership) work(ctx context.Context, share *conclavev1.GroupMember, t 
 	switch {
 	case ctx.Err() == nil && errors.Is(lost, ErrPartitionsChanged):
 		return true, nil
+	case errors.Is(lost, ErrPartitionsChanged) && errors.Is(err, ErrPartitionsChanged):
+		return false, call.ContextError(ctx)
 	case ctx.Err() != nil && err != nil, errors.Is(lost, ErrPartitionsChanged):
 		lost = nil
 	}

@@ -115,8 +115,11 @@ func (d *dispatcher) follow(ctx context.Context, share *conclavev1.GroupMember, 
 	for {
 		d.apply(share)
 		err = d.yieldUntilChanged(ctx, version)
-		if version.End(ErrReleased); !errors.Is(err, ErrPartitionsChanged) || ctx.Err() != nil {
+		if version.End(ErrReleased); !errors.Is(err, ErrPartitionsChanged) {
 			return err
+		}
+		if ctx.Err() != nil { // the change must not hide a loss
+			return call.ContextError(ctx)
 		}
 		if share, version, err = d.read(ctx, d.revision); err != nil {
 			return err

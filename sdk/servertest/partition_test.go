@@ -67,6 +67,26 @@ func TestPartitionsNeverOverlap(t *testing.T) {
 	}
 }
 
+func TestStopAfterARebalanceIsNotReportedAsOne(t *testing.T) {
+	testtier.Slow(t)
+	c := alone(t)
+	ctx, stop := context.WithCancel(t.Context())
+	var rival sync.WaitGroup
+	defer rival.Wait()
+	defer stop()
+	err := c.Partitions("pages", 2).Do(ctx, func(share context.Context, _ conclave.Partitions) error {
+		rival.Go(func() {
+			_ = c.Partitions("pages", 2).DoEach(ctx, func(context.Context, conclave.Partition) error { return nil })
+		})
+		<-share.Done()
+		stop()
+		return context.Cause(share)
+	})
+	if !errors.Is(err, context.Canceled) || errors.Is(err, conclave.ErrPartitionsChanged) {
+		t.Errorf("got %v, want the context's error", err)
+	}
+}
+
 // Promises V6 and V8
 func TestMembershipEnds(t *testing.T) {
 	testtier.Slow(t)
