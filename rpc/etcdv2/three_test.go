@@ -17,6 +17,7 @@ import (
 func TestThreeNodes(t *testing.T) {
 	testtier.Slow(t)
 	t.Parallel()
+	testtier.Timed(t) // six writers contend for the next name, each within the request timeout
 	sites := newSites(t, 3)
 	t.Run("keys", func(t *testing.T) { keysAnywhere(t, sites) })
 	t.Run("in-order", func(t *testing.T) { inOrderAnywhere(t, sites) })
