@@ -89,7 +89,7 @@ func (c tenants) rotate(among []*profile.Node) (begun, inside bool) {
 func TestStorageSuite(t *testing.T) {
 	program(t, "kube-apiserver")
 	suite := buildStorageSuite(t)
-	testtier.Timed(t) // some of them wait only a second
+	testtier.Timed(t)                // some of them wait only a second
 	const usual, withProgress = 4, 5 // the nodes that the tests use
 	c := tenants{profile.ForTest(t, profile.Config{
 		Binary: rig.Conclave.Path(t), Size: 6, Flags: []string{"--data-shards", "1"},
