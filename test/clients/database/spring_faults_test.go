@@ -37,6 +37,7 @@ type shops struct {
 // Promise R8.
 func TestSpringFaults(t *testing.T) {
 	testtier.Full(t)
+	testtier.Timed(t) // a shop must start in time, also while the others are under load
 	l := &workload{T: t, db: newSchema(t, postgres), cluster: profile.ForTest(t, profile.Config{Binary: conclaveBinary(t)})}
 	l.db.exec(t, "CREATE TABLE wallet (id bigint PRIMARY KEY, balance bigint NOT NULL); INSERT INTO wallet VALUES (1, 0)")
 	l.db.exec(t, "CREATE TABLE booked (job_key text PRIMARY KEY, number bigint NOT NULL)")
