@@ -275,10 +275,12 @@ func (c *Client) inOwnSessions(ctx context.Context, opts []SessionOption, run fu
 			return isTransient(err), err
 		}
 		defer s.closeOwn()
-		if err = run(s); err == nil || ctx.Err() != nil || s.lease.Err() != nil {
-			return s.lease.Err() != nil && errors.Is(err, ErrSessionLost), err
+		if err = run(s); err == nil || ctx.Err() != nil {
+			return false, err
 		}
-		s.lease.Probe(ctx) // a rejected request, or a guarded write, can find the loss first
+		if s.lease.Err() == nil {
+			s.lease.Probe(ctx) // a rejected request, or a guarded write, can find the loss first
+		}
 		return errors.Is(s.lease.Err(), ErrSessionLost), err
 	}
 	for failures := (call.Backoff{}); ; {

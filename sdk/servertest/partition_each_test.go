@@ -68,3 +68,44 @@ func TestCallsNeverOverlap(t *testing.T) {
 		t.Errorf("after all have left: %+v, error %v", info, err)
 	}
 }
+
+// hookedContext calls a function at the next check of its error.
+type hookedContext struct {
+	context.Context
+	hook atomic.Pointer[func()]
+}
+
+func (c *hookedContext) Err() error {
+	if hook := c.hook.Swap(nil); hook != nil {
+		(*hook)()
+	}
+	return c.Context.Err()
+}
+
+func TestRebalanceDoesNotHideALoss(t *testing.T) {
+	testtier.Slow(t)
+	c := alone(t)
+	member, rival := open(t, c), open(t, c)
+	base, stop := context.WithCancel(t.Context())
+	var others sync.WaitGroup
+	defer others.Wait()
+	defer stop()
+	ctx, calls := &hookedContext{Context: base}, make(chan context.Context, 2)
+	others.Go(func() {
+		<-calls
+		call := <-calls
+		ctx.hook.Store(new(func() { // the member's next check follows the rebalance
+			_, _ = c.RevokeLease(base, member.ID(), "")
+			<-call.Done()
+		}))
+		_ = rival.Partitions("pages", 2).DoEach(base, func(context.Context, conclave.Partition) error { return nil })
+	})
+	err := member.Partitions("pages", 2).DoEach(ctx, func(ctx context.Context, _ conclave.Partition) error {
+		calls <- ctx
+		<-ctx.Done()
+		return nil
+	})
+	if !errors.Is(err, conclave.ErrSessionLost) {
+		t.Errorf("got %v, want the loss of the session", err)
+	}
+}
