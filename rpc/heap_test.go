@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/conclavehq/conclave/internal/dev/testtier"
 	"github.com/conclavehq/conclave/test/sim/simtest"
 )
 
@@ -28,6 +29,7 @@ func withExactCollector(test func(*testing.T)) func(*testing.T) {
 			test(t)
 			return
 		}
+		testtier.Timed(t) // here, because the collector's pauses would always make the other process late
 		cmd := exec.CommandContext(t.Context(), os.Args[0], "-test.v", "-test.timeout=5m", fmt.Sprint("-test.short=", testing.Short()),
 			"-test.run=^"+strings.ReplaceAll(t.Name(), "/", "$/^")+"$")
 		cmd.Env = append(os.Environ(), "GODEBUG="+setting)

@@ -34,11 +34,12 @@ func floodMessages() int {
 
 // flood is what became of calls.
 type flood struct {
-	mu                 sync.Mutex
-	accepted, refused  []time.Duration
-	otherwise          []*conclavev1.CallError
-	late               int // accepted, and not known to be done in the time that a call has
-	withoutRetry, lost int
+	mu                sync.Mutex
+	accepted, refused []time.Duration
+	otherwise         []*conclavev1.CallError
+	late              int // accepted, and not known to be done in the time that a call has
+	withoutRetry      int
+	ended             []error // of streams with unanswered calls
 }
 
 func (f *flood) note(reply *conclavev1.Reply, took time.Duration) {
@@ -107,9 +108,9 @@ func (s *site) flood() *flood {
 
 	slices.Sort(f.accepted)
 	slices.Sort(f.refused)
-	if len(f.accepted) <= f.late || len(f.refused) == 0 || len(f.otherwise) > 0 || f.lost > 0 || f.withoutRetry > 0 {
-		s.t.Fatalf("%d accepted, %d late, %d refused, %d of them without a time, %d lost, others %v",
-			len(f.accepted), f.late, len(f.refused), f.withoutRetry, f.lost, f.otherwise)
+	if len(f.accepted) <= f.late || len(f.refused) == 0 || len(f.otherwise) > 0 || len(f.ended) > 0 || f.withoutRetry > 0 {
+		s.t.Fatalf("%d accepted, %d late, %d refused, %d of them without a time, others %v, ended streams %v",
+			len(f.accepted), f.late, len(f.refused), f.withoutRetry, f.otherwise, f.ended)
 	}
 	s.hasAllRoom(256)
 	return f
@@ -165,7 +166,7 @@ func (f *flood) run(stream line, client int) {
 		response, err := stream.Receive()
 		if err != nil {
 			f.mu.Lock()
-			f.lost += floodMessages()*floodCalls - answered
+			f.ended = append(f.ended, err)
 			f.mu.Unlock()
 			return
 		}
