@@ -25,6 +25,7 @@ func TestOnlyLateTestsAreRepeated(t *testing.T) {
 		{"TestLateOnce|TestUntimed", "", false},
 		{"TestLateOnce|TestLeak", "", false},
 		{"TestLateRace", "", false},
+		{"TestLateViolation", "", false},
 		{"TestLatePanic", "", false},
 	} {
 		t.Run(c.tests, func(t *testing.T) {

@@ -15,6 +15,9 @@ import (
 // expectedSkip matches the message of a test that another command runs, or that cannot apply to a client.
 var expectedSkip = regexp.MustCompile(`: (slow: |starts processes|runs in make |does not apply: )`)
 
+// conclusive has the marks of the failures that a late machine cannot explain.
+var conclusive = []string{"WARNING: DATA RACE", leaks.Mark, testtier.ViolationMark}
+
 // testID names a test, or without Test its package.
 type testID struct{ Package, Test string }
 
@@ -47,7 +50,7 @@ type results struct {
 	skips []string
 	// checked is set if any test has passed.
 	checked bool
-	// broken is set if a package has not run all its tests, has a data race or a goroutine leak, or has failed for another reason.
+	// broken is set if a package has not run all its tests, has printed a conclusive mark, or has failed for another reason.
 	broken bool
 }
 
@@ -69,7 +72,7 @@ func (r *results) read(events io.Reader) error {
 		case "build-output":
 			r.print(e.Output)
 		case "output":
-			r.broken = r.broken || strings.Contains(e.Output, "WARNING: DATA RACE") || strings.Contains(e.Output, leaks.Mark)
+			r.broken = r.broken || slices.ContainsFunc(conclusive, func(mark string) bool { return strings.Contains(e.Output, mark) })
 			if !strings.HasPrefix(e.Output, "=== ") {
 				r.running[e.testID] = append(r.running[e.testID], e.Output)
 			}

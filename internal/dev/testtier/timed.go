@@ -11,6 +11,9 @@ import (
 // LateMark is the line with which a failed test asks the command gotest to run it again, alone.
 const LateMark = "inconclusive: the machine was late"
 
+// ViolationMark is part of the output of a failure that no delay can explain, such as a lost update. It prevents a repetition.
+const ViolationMark = "a guarantee is violated"
+
 const (
 	// A round of the probe has probeSleeps sleeps of probeSleep each. The machine is late if a round lasts
 	// tolerance longer than that, whether it has stalled once or has delayed each wakeup.

@@ -38,7 +38,7 @@ func TestNoUpdateIsLost(t *testing.T) {
 		t.Run(s.name, func(t *testing.T) {
 			t.Parallel()
 			if losses := increment(t, s, fenced, mainDrivers); len(losses) > 0 {
-				t.Errorf("updates were lost: %v", losses)
+				t.Errorf("%s: updates were lost: %v", testtier.ViolationMark, losses)
 			}
 		})
 	}

@@ -101,7 +101,7 @@ func TestJavaWithOtherLanguages(t *testing.T) {
 			},
 			"faults": func(t *testing.T) {
 				if losses := increment(t, d.server, fenced, []driver{d, golang, python}); len(losses) > 0 {
-					t.Errorf("updates were lost: %v", losses)
+					t.Errorf("%s: updates were lost: %v", testtier.ViolationMark, losses)
 				}
 			},
 		} {

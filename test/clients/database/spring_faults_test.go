@@ -76,7 +76,7 @@ func (s *shops) post(i int, path string) error {
 	}
 	number, err := strconv.Atoi(string(body))
 	if _, repeated := s.booked.LoadOrStore(number, true); err != nil || repeated {
-		s.Errorf("shop %d has booked %q, which is invalid or repeated", i, body)
+		s.Errorf("%s: shop %d has booked %q, which is invalid or repeated", testtier.ViolationMark, i, body)
 	}
 	s.count.Add(1)
 	return nil
@@ -112,15 +112,19 @@ func (s *shops) survive() {
 	s.running[0].Kill()
 	s.awaitProgress()
 	s.start(0)
-	testkit.Must(s, s.running[1].Signal(syscall.SIGSTOP))
-	func() {
-		defer func() { testkit.Must(s, s.running[1].Signal(syscall.SIGCONT)) }()
-		s.awaitProgress()
-	}()
+	s.pause(1)
+	s.pause(2)
 	leader := s.leader()
 	leader.Kill()
 	s.awaitProgress()
 	testkit.Must(s, leader.Restart())
+}
+
+// pause stops a shop until the others have made progress.
+func (s *shops) pause(i int) {
+	testkit.Must(s, s.running[i].Signal(syscall.SIGSTOP))
+	defer func() { testkit.Must(s, s.running[i].Signal(syscall.SIGCONT)) }()
+	s.awaitProgress()
 }
 
 func (s *shops) restart() {
@@ -157,6 +161,9 @@ func (s *shops) reconcile() {
 	balance := s.db.number(s, "SELECT balance FROM wallet")
 	testkit.Poll(2*launch.Patience, func() bool { return s.db.number(s, "SELECT count(DISTINCT number) FROM booked") == balance })
 	jobs, numbers := s.db.number(s, "SELECT count(*) FROM booked"), s.db.number(s, "SELECT count(DISTINCT number) FROM booked")
+	if balance < s.count.Load() {
+		s.Error(testtier.ViolationMark)
+	}
 	if balance < s.count.Load() || jobs != balance || numbers != balance {
 		s.Errorf("%d requests have succeeded, the balance is %d, and %d jobs have %d different numbers", s.count.Load(), balance, jobs, numbers)
 	}

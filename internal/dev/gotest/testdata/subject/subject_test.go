@@ -74,6 +74,13 @@ func TestLateRace(t *testing.T) {
 	}
 }
 
+func TestLateViolation(t *testing.T) {
+	if testtier.Timed(t); isFirstRun(t) {
+		stall(t)
+		t.Error(testtier.ViolationMark)
+	}
+}
+
 func TestLatePanic(t *testing.T) {
 	if testtier.Timed(t); isFirstRun(t) {
 		stall(t)
