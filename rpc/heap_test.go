@@ -101,13 +101,15 @@ func allocatedForStorage(stack []uintptr) bool {
 // The measurement of TestOverload sees retained requests.
 func TestWatchHeap(t *testing.T) {
 	simtest.Real(t)
-	growth := watchHeap()
-	var retained [][]byte
-	for range (128 << 20) / floodBytes {
-		retained = append(retained, make([]byte, floodBytes))
-	}
-	if grown := growth(); grown.other < 80 || grown.other > 176 || grown.storage > 0 { // six standard deviations
-		t.Errorf("128 MiB were measured as %+v MiB", grown)
-	}
-	runtime.KeepAlive(retained)
+	withExactCollector(func(t *testing.T) { // what earlier tests free meanwhile would offset the growth
+		growth := watchHeap()
+		var retained [][]byte
+		for range (128 << 20) / floodBytes {
+			retained = append(retained, make([]byte, floodBytes))
+		}
+		if grown := growth(); grown.other < 80 || grown.other > 176 || grown.storage > 0 { // six standard deviations
+			t.Errorf("128 MiB were measured as %+v MiB", grown)
+		}
+		runtime.KeepAlive(retained)
+	})(t)
 }
