@@ -89,7 +89,7 @@ func callsOf(function string) int {
 
 // Promise D4. Events do not come from a replica that is behind what the node has returned.
 func TestRemoteEventsNeverGoBack(t *testing.T) {
-	testtier.Full(t)
+	testtier.Slow(t)
 	w, gates := newNetwork(), make(map[string]*sync.Mutex)
 	r := newPlacedRig(t, 4, w.configure, func(c *cluster.Config) {
 		gate := new(sync.Mutex)

@@ -49,7 +49,7 @@ func TestTokenOnlyAppliesAtBootstrap(t *testing.T) {
 // Each node in turn is stopped, wiped and started with a new token. The first waits, and the new
 // cluster serves once the second is there.
 func TestRebuildInPlace(t *testing.T) {
-	testtier.Full(t)
+	testtier.Slow(t)
 	r := newRig(t, 3)
 	a, b, c := r.nodes[0], r.nodes[1], r.nodes[2]
 	a.put("k", "old")
