@@ -275,12 +275,11 @@ func (c *Client) inOwnSessions(ctx context.Context, opts []SessionOption, run fu
 			return isTransient(err), err
 		}
 		defer s.closeOwn()
-		if err = run(s); err == nil || ctx.Err() != nil {
-			return false, err
+		if err = run(s); err == nil || ctx.Err() != nil || s.lease.Err() != nil {
+			rejected := errors.Is(err, ErrLost) && !errors.Is(err, ErrBroken) // such as NOT_HELD, just before the loss
+			return errors.Is(s.lease.Err(), ErrSessionLost) && (rejected || errors.Is(err, ErrSessionLost)), err
 		}
-		if s.lease.Err() == nil {
-			s.lease.Probe(ctx) // a rejected request, or a guarded write, can find the loss first
-		}
+		s.lease.Probe(ctx) // a rejected request, or a guarded write, can find the loss first
 		return errors.Is(s.lease.Err(), ErrSessionLost), err
 	}
 	for failures := (call.Backoff{}); ; {
