@@ -189,6 +189,22 @@ def test_member_joins_again_unless_it_is_removed(client: conclave.Client, backgr
     )
 
 
+def test_removed_member_stays_out_if_its_session_ends_too(
+    client: conclave.Client, background: Background
+) -> None:
+    member = Member(client, background)
+    share, (lease,) = member.has(4), leases(client)
+    member.proceed.clear()
+    client.call(api.BREAK_MEMBERSHIP, {"name": "g", "leaseId": lease, "reason": "deploy"})
+    assert share.lost.wait(PATIENCE)
+    client.call(api.REVOKE_LEASE, {"leaseId": lease})
+    member.proceed.set()
+    try:
+        assert isinstance(member.done.exception(PATIENCE), conclave.Lost)
+    finally:
+        member.stop.set()
+
+
 def test_removal_during_a_rebalance_is_noticed(client: conclave.Client, background: Background) -> None:
     first = Member(client, background)
     share, (lease,) = first.has(4), leases(client)

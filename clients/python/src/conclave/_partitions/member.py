@@ -75,7 +75,9 @@ class Member:
             raise
 
     async def is_removal(self, error: Error) -> bool:
-        """Reports whether the membership has ended although its session has not."""
+        """Reports whether the membership was broken, or has ended although its session has not."""
+        if error.reason == "BROKEN":
+            return True
         if not (isinstance(error, Lost) and self._joined and self.lease.alive()):
             return False
         await self._check_session()
